@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::units::{Solution, SolutionError, Unit, Units, WorkTemplate};
-use crate::rpc::{Backend, TemplateBase};
+use crate::rpc::backend::{MiningApi, TemplateBase};
 
 /// The maximum number of reward accounts with a cached block template.
 const ACCOUNTS: usize = 64;
@@ -73,9 +73,8 @@ pub(super) struct Counts {
 }
 
 /// Issues work to getwork miners, and submits their solutions to the node.
-#[derive(Debug)]
-pub(super) struct Dispatcher<B> {
-    backend: Arc<B>,
+pub(super) struct Dispatcher {
+    backend: Arc<dyn MiningApi>,
     base: watch::Receiver<Option<TemplateBase>>,
     stocks: tokio::sync::Mutex<HashMap<Address, Cached>>,
     units: Mutex<Units>,
@@ -113,10 +112,10 @@ impl Verdict {
     }
 }
 
-impl<B: Backend> Dispatcher<B> {
+impl Dispatcher {
     /// Creates the dispatcher that issues jobs to miners. Each job gets its own extra nonce, counting up from
     /// `first`.
-    pub(super) fn new(backend: Arc<B>, first: u64) -> Self {
+    pub(super) fn new(backend: Arc<dyn MiningApi>, first: u64) -> Self {
         Self {
             base: backend.template_base(),
             backend,
@@ -130,7 +129,7 @@ impl<B: Backend> Dispatcher<B> {
     /// Returns work for a miner, waiting if the node has just started and has none yet.
     ///
     /// # Errors
-    /// Fails with the error of [`Backend::template`] if there is still no work after the timeout.
+    /// Fails with the error of [`MiningApi::template`] if there is still no work after the timeout.
     pub(super) async fn work(&self, miner: Miner) -> Result<Unit, Refusal> {
         let until = Instant::now() + SHORT_TIMEOUT;
         let mut base = self.base.clone();
@@ -151,7 +150,7 @@ impl<B: Backend> Dispatcher<B> {
     /// Waits until the miner's current work is outdated, and returns new work.
     ///
     /// # Errors
-    /// Fails with the error of [`Backend::template`] if the node has no work until the timeout.
+    /// Fails with the error of [`MiningApi::template`] if the node has no work until the timeout.
     pub(super) async fn wait_for_new_work(&self, miner: Miner) -> Result<Unit, Refusal> {
         let begun = Instant::now();
         let mut base = self.base.clone();

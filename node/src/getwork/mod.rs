@@ -12,7 +12,7 @@
 //! [`layout`] defines the byte formats, and `units` tracks the work that was issued. `dispatcher` turns
 //! templates into work and solutions into blocks. `call` parses and encodes the JSON, `credentials`
 //! authenticates miners, and [`server`] handles connections. The server uses the RPC's
-//! [`Backend`](crate::rpc::Backend), just like a miner that calls `synod_template` and `synod_solve`.
+//! `MiningApi`, just like a miner that calls `synod_template` and `synod_solve`.
 
 mod call;
 mod config;

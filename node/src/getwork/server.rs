@@ -29,7 +29,7 @@ use super::call::{self, Call, Fault};
 use super::config::GetworkConfig;
 use super::credentials::{Credentials, Denied};
 use super::dispatcher::{Dispatcher, Verdict};
-use crate::rpc::Backend;
+use crate::rpc::backend::MiningApi;
 use crate::rpc::limits::Rate;
 use crate::rpc::rate::Rates;
 use crate::serving::admission::Admission;
@@ -106,8 +106,8 @@ pub struct GetworkServer {
 }
 
 /// The state that all connections of the getwork server share.
-struct ServerState<B> {
-    dispatcher: Dispatcher<B>,
+struct ServerState {
+    dispatcher: Dispatcher,
     credentials: Credentials,
     wrong_passwords: Rates,
     requests: Rates,
@@ -118,13 +118,13 @@ impl GetworkServer {
     /// user. Extra nonces begin at `first_extra_nonce`, which should be random. `connections` limits the open
     /// connections. Unless `allows_unsafe_recipient` is true, a miner cannot log in with a public test account or the
     /// zero address.
-    pub async fn start<B: Backend>(
+    pub(crate) async fn start(
         config: &GetworkConfig,
         reward_to: Option<Address>,
         allows_unsafe_recipient: bool,
         first_extra_nonce: u64,
         connections: usize,
-        backend: Arc<B>,
+        backend: Arc<dyn MiningApi>,
     ) -> Result<Self, GetworkError> {
         let listener = Listener::open("getwork", config.listen)
             .map_err(|error| GetworkError { address: config.listen, error })?;
@@ -172,9 +172,9 @@ impl GetworkServer {
     }
 }
 
-async fn accept<B: Backend>(
+async fn accept(
     listener: Listener,
-    server_state: Arc<ServerState<B>>,
+    server_state: Arc<ServerState>,
     slots: Arc<Slots>,
     mut stopped: watch::Receiver<bool>,
 ) {
@@ -188,10 +188,10 @@ async fn accept<B: Backend>(
     }
 }
 
-async fn serve<B: Backend>(
+async fn serve(
     socket: TcpStream,
     address: IpAddr,
-    server_state: Arc<ServerState<B>>,
+    server_state: Arc<ServerState>,
     slot: Slot,
     mut stopped: watch::Receiver<bool>,
 ) {
@@ -246,7 +246,7 @@ async fn wait_for_stop(stopped: &mut watch::Receiver<bool>) {
     let _ = stopped.wait_for(|stopped| *stopped).await;
 }
 
-impl<B: Backend> ServerState<B> {
+impl ServerState {
     async fn respond(
         &self,
         request: Request<Incoming>,

@@ -1,12 +1,8 @@
-//! The interface between the RPC server and the node. The driver implements [`Backend`], and tests implement
-//! it with a small mock chain.
+//! The interface between the RPC server and the node. [`Backend`] combines one trait for each subject. The driver
+//! implements them, and tests implement them with a small mock chain.
 //!
-//! The methods fall into three groups, according to where they run:
-//!
-//! - *In-memory* methods never block, and run on the async executor.
-//! - *Blocking* methods may read the disk. The server runs them on bounded thread pools, so that a slow disk
-//!   never stalls the network.
-//! - *Async* methods wait for the thread that owns the data.
+//! A method may read the disk, unless it is documented as never blocking or returns a future. The server runs
+//! such methods on bounded thread pools, so that a slow disk never stalls the network.
 //!
 //! Each response comes from one consistent view of the chain and states its height (RPC-5), so a client of
 //! several nodes can tell which node lags. A node's height decreases only in a reorganisation, which is
@@ -15,8 +11,8 @@
 //! No method administers the node (RPC-2); that is done with `node.toml`, flags and signals. A [`Refusal`]
 //! never contains a file path or a secret (RPC-6).
 
-use std::future::Future;
 use std::ops::RangeInclusive;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use synod_api::catalogue::{Catalogue, CatalogueStatus};
@@ -39,9 +35,10 @@ use synod_types::{
     VerifiedTransaction,
 };
 use synod_vm::Execution;
-use synod_vm::tracer::Tracer;
+use synod_vm::tracer::{Accessed, CallTracer, StepTracer, Tracer};
 use tokio::sync::{broadcast, watch};
 
+use super::ethereum::{CreatorTracer, FlatTracer};
 use crate::test_controls::Operation;
 
 /// The newest block, and the newest settled (final or deeply confirmed) block. Subscriptions watch these two
@@ -190,103 +187,74 @@ pub(crate) fn pruned_block_error(kept: Height) -> Refusal {
     .details(serde_json::json!({ "first_height": kept }))
 }
 
-/// The node operations that the RPC server needs.
-pub trait Backend: Send + Sync + 'static {
-    // In-memory methods, which never block.
+/// The response of a method that waits for another thread. The work starts at the future's first poll.
+pub(crate) type ResponseFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, Refusal>> + Send + 'a>>;
 
-    /// Returns the node's status.
-    fn status(&self) -> StatusView;
-
+/// All node operations that the RPC server needs. The trait's own methods return the node's settings.
+pub(crate) trait Backend:
+    StatusApi
+    + BlockApi
+    + EventApi
+    + AccountApi
+    + HistoryApi
+    + TransactionApi
+    + PendingApi
+    + ContractApi
+    + TraceApi
+    + CommitteeApi
+    + MiningApi
+    + TestNetworkApi
+    + Send
+    + Sync
+    + 'static
+{
     /// Returns the genesis as JSON.
     fn genesis(&self) -> serde_json::Value;
 
     /// Returns the size of the genesis file in bytes, or 0 if there is no file.
     fn genesis_bytes(&self) -> u64;
 
-    /// Returns the current base fee and a suggested tip.
+    /// Returns the chain parameters, such as the chain id, against which transactions are verified. Never
+    /// blocks.
+    fn chain(&self) -> Chain;
+
+    /// Returns the current base fee and a suggested tip. Never blocks.
     fn fees(&self) -> FeesView;
 
-    /// Returns the connected peers.
-    fn peers(&self) -> Vec<PeerView>;
+    /// Returns true if the Ethereum RPC methods present Synod's native (ed25519-signed) transactions as
+    /// EIP-1559 transactions (type 2). Never blocks.
+    fn shows_native_as_type_2(&self) -> bool;
 
-    /// Returns a watch channel that is updated whenever the newest or the newest settled block changes.
-    fn tips(&self) -> watch::Receiver<Tips>;
+    /// Returns the node's catalogue of ABIs.
+    fn catalogue(&self) -> Arc<Catalogue>;
 
-    /// Returns a watch channel that is updated whenever a new mining template would differ, because the tip
-    /// moved, transactions arrived, or time passed. The value is `None` until there is a block to mine on.
-    fn template_base(&self) -> watch::Receiver<Option<TemplateBase>>;
+    /// Returns what the node's catalogue holds, and why its file is not loaded.
+    fn catalogue_status(&self) -> CatalogueStatus;
+}
 
-    /// Returns the current committee and its members.
-    ///
-    /// # Errors
-    /// Fails with `unavailable` under proof of work.
-    fn validators(&self) -> Result<CommitteeView, Refusal>;
-
-    /// Returns the heights of the lowest and the highest block that this node has.
-    fn heights(&self) -> (Height, Height);
-
-    /// Returns the blocks at these heights, if all are in memory with their receipts.
-    fn blocks_in_memory(&self, heights: RangeInclusive<u64>) -> Option<Vec<Arc<Executed>>>;
+/// The node's own status. No method blocks.
+pub(crate) trait StatusApi {
+    /// Returns the node's status.
+    fn status(&self) -> StatusView;
 
     /// Returns the network's height if this node knows that it is behind, and otherwise `None`.
     fn lags_behind(&self) -> Option<Height>;
 
-    /// Returns the chain parameters, such as the chain id, against which transactions are verified.
-    fn chain(&self) -> Chain;
+    /// Returns the connected peers.
+    fn peers(&self) -> Vec<PeerView>;
+}
 
-    /// Subscribes to the ids of transactions as they enter the mempool. A slow receiver misses the oldest
-    /// ids.
-    fn arrivals(&self) -> broadcast::Receiver<TransactionId>;
+/// The blocks of the chain.
+pub(crate) trait BlockApi {
+    /// Returns a watch channel that is updated whenever the newest or the newest settled block changes. Never
+    /// blocks.
+    fn tips(&self) -> watch::Receiver<Tips>;
 
-    /// Returns true if the node signs with the well-known development keys of Ethereum tools. Only test
-    /// networks allow this, and by default only if the RPC listens on loopback.
-    fn unlocks_test_accounts(&self) -> bool;
+    /// Returns the heights of the lowest and the highest block that this node has. Never blocks.
+    fn heights(&self) -> (Height, Height);
 
-    /// Returns true if the node accepts the operations of [`crate::test_controls`].
-    fn has_test_controls(&self) -> bool;
-
-    /// Performs an operation of the test controls, if the node has them and `secret` is theirs.
-    fn test_operation(&self, secret: B256, operation: Operation) -> Result<(), Refusal>;
-
-    /// Returns true if the Ethereum RPC methods present Synod's native (ed25519-signed) transactions as
-    /// EIP-1559 transactions (type 2).
-    fn shows_native_as_type_2(&self) -> bool;
-
-    /// Returns the number of branches that reorganisations have abandoned since the node started.
-    fn abandoned_branches(&self) -> u64;
-
-    /// Returns all logs of a block that a reorganisation has reverted, if the node still has them.
-    fn reverted_logs(&self, block: BlockHash) -> Option<Arc<[FoundLog]>>;
-
-    // Blocking methods, which run on reader threads and may read the disk.
-
-    /// Returns the first finality certificate at or above a block's height, which proves that block final.
-    /// Returns the newest certificate if no block is given.
-    ///
-    /// # Errors
-    /// Fails with `unavailable` under proof of work, or with `not_found` if the block is not certified yet.
-    fn certificate(&self, at: Option<BlockReference>) -> Result<CertificateView, Refusal>;
-
-    /// Returns this node's evidence of faults by committee members.
-    ///
-    /// # Errors
-    /// Fails with `unavailable` under proof of work, or with `internal` if the disk cannot be read.
-    fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal>;
-
-    /// Returns the most recent leader changes and reorganisations since the node started.
-    fn recent(&self) -> RecentView;
-
-    /// Returns an account at the given block, or at the chain tip by default.
-    ///
-    /// # Errors
-    /// Fails with `not_found` for an unknown block, or with `pruned` if the block's state has been pruned.
-    fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, Refusal>;
-
-    /// Returns a transaction's status, which is `unknown` if this node has no record of it.
-    ///
-    /// # Errors
-    /// Fails only if the node cannot read its data.
-    fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, Refusal>;
+    /// Returns the blocks at these heights, if all are in memory with their receipts. Never blocks.
+    fn blocks_in_memory(&self, heights: RangeInclusive<u64>) -> Option<Vec<Arc<Executed>>>;
 
     /// Returns a block, with its full transactions if `full` is set and otherwise with their ids.
     ///
@@ -323,7 +291,62 @@ pub trait Backend: Send + Sync + 'static {
     /// # Errors
     /// Fails with `busy` if the chain is reorganised meanwhile.
     fn active_blocks(&self, count: u32, below: Option<Height>) -> Result<ActiveBlocks, Refusal>;
+}
 
+/// The changes of the chain, which subscriptions and filters follow.
+pub(crate) trait EventApi {
+    /// Returns the events that lead from the query's cursor to the current chain: first the reverted blocks
+    /// down to the fork point, then the added blocks. The result is empty if the cursor is up to date.
+    /// Implementations can use [`super::changes::steps`].
+    ///
+    /// # Errors
+    /// Fails with `cursor_too_old` if the cursor's block is unknown.
+    fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal>;
+
+    /// Returns events like [`Self::changes`], but on a path that first visits each branch that was abandoned
+    /// since the client last read. The client may have learnt of that branch's logs from `eth_getLogs`, and must
+    /// see them removed. An event's `logs` says only whether its block may have matching logs.
+    ///
+    /// `visited_branches` starts at [`Self::abandoned_branches`], and this method advances it.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`Self::changes`].
+    fn changes_via_abandoned(
+        &self,
+        query: ChangesQuery,
+        visited_branches: &mut u64,
+    ) -> Result<Vec<Event>, Refusal>;
+
+    /// Returns the number of branches that reorganisations have abandoned since the node started. Never
+    /// blocks.
+    fn abandoned_branches(&self) -> u64;
+
+    /// Returns all logs of a block that a reorganisation has reverted, if the node still has them. Never
+    /// blocks.
+    fn reverted_logs(&self, block: BlockHash) -> Option<Arc<[FoundLog]>>;
+
+    /// Returns the most recent leader changes and reorganisations since the node started.
+    fn recent(&self) -> RecentView;
+}
+
+/// The state of accounts.
+pub(crate) trait AccountApi {
+    /// Returns an account at the given block, or at the chain tip by default.
+    ///
+    /// # Errors
+    /// Fails with `not_found` for an unknown block, or with `pruned` if the block's state has been pruned.
+    fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, Refusal>;
+
+    /// Returns a proof of an account's state, or of its absence, at the chain tip. The proofs of past
+    /// committee changes are included only if `with_epochs` is set.
+    ///
+    /// # Errors
+    /// Fails only if the node cannot read its data.
+    fn proof(&self, address: Address, with_epochs: bool) -> Result<ProofView, Refusal>;
+}
+
+/// The past transactions of accounts.
+pub(crate) trait HistoryApi {
     /// Returns up to `limit` items of an account's history, newest first. `cursor` is the `next_cursor` of
     /// the previous page, whose format the backend defines. `kinds` selects what is listed, such as
     /// transactions, balance changes or token transfers.
@@ -349,29 +372,29 @@ pub trait Backend: Send + Sync + 'static {
         nonces: &[u64],
         cursor: Option<&str>,
     ) -> Result<NonceUsesPage, Refusal>;
+}
 
-    /// Returns a proof of an account's state, or of its absence, at the chain tip.
+/// Submitted transactions and the mempool.
+pub(crate) trait TransactionApi {
+    /// Verifies a transaction, adds it to the mempool, and writes it to the mempool's log before returning.
+    /// Submitting the same transaction again returns its current status (rule RPC-4).
+    ///
+    /// The future must queue the transaction at its first poll and not before, because the server may create it
+    /// while the caller's earlier transactions are still waiting.
+    fn submit(self: Arc<Self>, transaction: Transaction) -> ResponseFuture<'static, SubmitView>;
+
+    /// Subscribes to the ids of transactions as they enter the mempool. A slow receiver misses the oldest
+    /// ids. Never blocks.
+    fn arrivals(&self) -> broadcast::Receiver<TransactionId>;
+
+    /// Returns a transaction's status, which is `unknown` if this node has no record of it.
     ///
     /// # Errors
     /// Fails only if the node cannot read its data.
-    fn proof(&self, address: Address) -> Result<ProofView, Refusal>;
+    fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, Refusal>;
 
-    /// Returns a Merkle proof of an account without the proofs of past committee changes. It is for a client
-    /// that already knows the committee of each epoch.
-    ///
-    /// # Errors
-    /// Fails in the same cases as [`Backend::proof`].
-    fn proof_without_epochs(&self, address: Address) -> Result<ProofView, Refusal>;
-
-    /// Returns, for each finished epoch in the range, the encoded proof of which committee took over after
-    /// it. The result is empty if the node lacks any of those proofs.
-    ///
-    /// # Errors
-    /// Fails with `unavailable` under proof of work.
-    fn epoch_ends(&self, epochs: std::ops::Range<Epoch>) -> Result<Vec<Bytes>, Refusal>;
-
-    /// Returns the encoded finality certificate with the lowest height at or above `height`.
-    fn covering_certificate(&self, height: Height) -> Option<Bytes>;
+    /// Returns true if a pending transaction is very likely to be included within moments.
+    fn is_imminent(&self, id: TransactionId) -> bool;
 
     /// Returns mempool statistics and the pending transactions of `sender`, or of all senders.
     ///
@@ -384,11 +407,11 @@ pub trait Backend: Send + Sync + 'static {
     /// # Errors
     /// Fails only if the node cannot read its data.
     fn pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, Refusal>;
+}
 
-    /// Returns true if a pending transaction is very likely to be included within moments.
-    fn is_imminent(&self, id: TransactionId) -> bool;
-
-    /// Returns the block that this node would build from its mempool now, with its receipts.
+/// The pending block: the block that this node would build from its mempool now.
+pub(crate) trait PendingApi {
+    /// Returns the pending block with its receipts.
     ///
     /// # Errors
     /// Fails only if the node cannot read its data.
@@ -402,30 +425,11 @@ pub trait Backend: Send + Sync + 'static {
 
     /// Returns the nonce of [`Self::pending_account`] if it is known without executing the pending block.
     /// This is a fast path, because wallets query the nonce before each payment.
-    ///
-    /// # Errors
-    /// Fails only if the node cannot read its data.
-    fn pending_nonce(&self, address: Address) -> Result<Option<u64>, Refusal>;
+    fn pending_nonce(&self, address: Address) -> Option<u64>;
+}
 
-    /// Simulates a sequence of blocks on top of the block `at`, or on top of [`Self::pending_block`] if `at`
-    /// is `None`.
-    ///
-    /// # Errors
-    /// Fails in the same cases as [`Self::call`].
-    fn simulate(&self, plan: &Plan, at: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, Refusal>;
-
-    /// Re-executes a block's transactions, each with a new tracer from `tracer`, and passes the results to
-    /// `each` until it returns false.
-    ///
-    /// # Errors
-    /// Fails in the same cases as [`Self::call`].
-    fn watch_block<T: Tracer>(
-        &self,
-        block: &Block,
-        tracer: impl Fn() -> T,
-        each: impl FnMut(TransactionId, Execution, T) -> bool,
-    ) -> Result<(), Refusal>;
-
+/// The code, storage and events of contracts, and simulated calls.
+pub(crate) trait ContractApi {
     /// Simulates a call and returns its result.
     ///
     /// # Errors
@@ -440,21 +444,14 @@ pub trait Backend: Send + Sync + 'static {
     /// Fails in the same cases as [`Self::call`].
     fn estimate_gas(&self, simulation: &Simulation) -> Result<EstimateView, Refusal>;
 
-    /// Returns the highest gas limit that [`Self::estimate_gas`] tries, if it is known.
-    fn estimate_ceiling(&self, simulation: &Simulation) -> Option<u64>;
+    /// Returns the highest gas limit that [`Self::estimate_gas`] tries.
+    fn estimate_ceiling(&self, simulation: &Simulation) -> u64;
 
-    /// Executes an included transaction or a simulated call with a tracer.
+    /// Simulates a sequence of blocks on top of the block `at`, or on top of the pending block if `at` is `None`.
     ///
     /// # Errors
     /// Fails in the same cases as [`Self::call`].
-    fn watch<T: Tracer>(&self, what: &Traced, tracer: T) -> Result<(Execution, T), Refusal>;
-
-    /// Re-executes an included transaction and returns its call trace.
-    ///
-    /// # Errors
-    /// Fails with `not_found` or `pruned` if the node lacks the transaction or its state, or with
-    /// `limit_exceeded` if tracing takes too long.
-    fn trace(&self, id: TransactionId) -> Result<TraceView, Refusal>;
+    fn simulate(&self, plan: &Plan, at: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, Refusal>;
 
     /// Returns one page of the contract events that match a request.
     ///
@@ -468,12 +465,6 @@ pub trait Backend: Send + Sync + 'static {
     /// Fails with `not_found` or `pruned` if the node does not have the block's state.
     fn code(&self, address: Address, at: Option<BlockReference>) -> Result<CodeView, Refusal>;
 
-    /// Returns the node's catalogue of ABIs.
-    fn catalogue(&self) -> Arc<Catalogue>;
-
-    /// Returns what the node's catalogue holds, and why its file is not loaded.
-    fn catalogue_status(&self) -> CatalogueStatus;
-
     /// Returns a storage slot at the given block, or at the chain tip by default.
     ///
     /// # Errors
@@ -484,43 +475,79 @@ pub trait Backend: Send + Sync + 'static {
         slot: B256,
         at: Option<BlockReference>,
     ) -> Result<StorageView, Refusal>;
+}
 
-    /// Returns the events that lead from the query's cursor to the current chain: first the reverted blocks
-    /// down to the fork point, then the added blocks. The result is empty if the cursor is up to date.
-    /// Implementations can use [`super::changes::steps`].
+/// Traces of transactions and simulated calls, with each tracer that the RPC uses.
+pub(crate) trait TraceApi:
+    TraceWith<Accessed>
+    + TraceWith<CallTracer>
+    + TraceWith<StepTracer>
+    + TraceWith<CreatorTracer>
+    + for<'a> TraceWith<FlatTracer<'a>>
+{
+    /// Re-executes an included transaction and returns its call trace.
     ///
     /// # Errors
-    /// Fails with `cursor_too_old` if the cursor's block is unknown.
-    fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal>;
+    /// Fails with `not_found` or `pruned` if the node lacks the transaction or its state, or with
+    /// `limit_exceeded` if tracing takes too long.
+    fn trace(&self, id: TransactionId) -> Result<TraceView, Refusal>;
+}
 
-    /// Returns events like [`Self::changes`], but on a path that first visits each branch that was abandoned
-    /// since the client last read. The client may have learnt of that branch's logs from `eth_getLogs`, and must
-    /// see them removed. An event's `logs` says only whether its block may have matching logs.
-    ///
-    /// `visited_branches` starts at [`Self::abandoned_branches`], and this method advances it.
+/// Execution with the tracer `T`. The trait has the type parameter, because a trait object cannot have generic
+/// methods.
+pub(crate) trait TraceWith<T: Tracer> {
+    /// Executes an included transaction or a simulated call with a tracer.
     ///
     /// # Errors
-    /// Fails in the same cases as [`Self::changes`].
-    fn changes_via_abandoned(
+    /// Fails in the same cases as [`ContractApi::call`].
+    fn execute_with_tracer(&self, what: &Traced, tracer: T) -> Result<(Execution, T), Refusal>;
+
+    /// Re-executes a block's transactions, each with a new tracer from `tracer`, and passes the results to
+    /// `each` until it returns false.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`ContractApi::call`].
+    fn execute_block_with_tracer(
         &self,
-        query: ChangesQuery,
-        visited_branches: &mut u64,
-    ) -> Result<Vec<Event>, Refusal>;
+        block: &Block,
+        tracer: &dyn Fn() -> T,
+        each: &mut dyn FnMut(TransactionId, Execution, T) -> bool,
+    ) -> Result<(), Refusal>;
+}
 
-    /// Returns the chain rules in force after a block. If `only` is set, the account allowlist is limited to
-    /// that account.
+/// The committee, its certificates, and the chain rules that it can change.
+pub(crate) trait CommitteeApi {
+    /// Returns true if a committee orders the chain, and false under proof of work. Never blocks.
+    fn has_committee(&self) -> bool;
+
+    /// Returns the current committee and its members. Never blocks.
     ///
     /// # Errors
-    /// Fails if the node does not have the block or its state.
-    fn rules(&self, only: Option<Address>, at: Option<BlockReference>) -> Result<RulesView, Refusal>;
+    /// Fails with `unavailable` under proof of work.
+    fn validators(&self) -> Result<CommitteeView, Refusal>;
 
-    // Async methods, which wait for the thread that owns the data.
-
-    /// Verifies a transaction, adds it to the mempool, and writes it to the mempool's log before returning.
-    /// Submitting the same transaction again returns its current status (rule RPC-4).
+    /// Returns the first finality certificate at or above a block's height, which proves that block final.
+    /// Returns the newest certificate if no block is given.
     ///
-    /// The future should queue the transaction at its first poll, which the server makes in the caller's order.
-    fn submit(&self, transaction: Transaction) -> impl Future<Output = Result<SubmitView, Refusal>> + Send;
+    /// # Errors
+    /// Fails with `unavailable` under proof of work, or with `not_found` if the block is not certified yet.
+    fn certificate(&self, at: Option<BlockReference>) -> Result<CertificateView, Refusal>;
+
+    /// Returns the encoded finality certificate with the lowest height at or above `height`.
+    fn covering_certificate(&self, height: Height) -> Option<Bytes>;
+
+    /// Returns, for each finished epoch in the range, the encoded proof of which committee took over after
+    /// it. The result is empty if the node lacks any of those proofs.
+    ///
+    /// # Errors
+    /// Fails with `unavailable` under proof of work.
+    fn epoch_ends(&self, epochs: std::ops::Range<Epoch>) -> Result<Vec<Bytes>, Refusal>;
+
+    /// Returns this node's evidence of faults by committee members.
+    ///
+    /// # Errors
+    /// Fails with `unavailable` under proof of work, or with `internal` if the disk cannot be read.
+    fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal>;
 
     /// Returns the lowest height at which a read is linearizable. No higher block was final on any node when
     /// the request arrived.
@@ -528,13 +555,28 @@ pub trait Backend: Send + Sync + 'static {
     /// # Errors
     /// Fails with `unavailable` under proof of work, with `not_ready` if no quorum of members responds, or
     /// with `busy` under overload.
-    fn read_index(&self) -> impl Future<Output = Result<ReadIndexView, Refusal>> + Send;
+    fn read_index(&self) -> ResponseFuture<'_, ReadIndexView>;
 
     /// Queries each member for its readiness to change the consensus protocol or the chain rules.
     ///
     /// # Errors
     /// Fails with `unavailable` under proof of work, or with `busy` while another such query is running.
-    fn readiness(&self) -> impl Future<Output = Result<ReadinessView, Refusal>> + Send;
+    fn readiness(&self) -> ResponseFuture<'_, ReadinessView>;
+
+    /// Returns the chain rules in force after a block. If `only` is set, the account allowlist is limited to
+    /// that account.
+    ///
+    /// # Errors
+    /// Fails if the node does not have the block or its state.
+    fn rules(&self, only: Option<Address>, at: Option<BlockReference>) -> Result<RulesView, Refusal>;
+}
+
+/// Work for external miners.
+pub(crate) trait MiningApi: Send + Sync {
+    /// Returns a watch channel that is updated whenever a new mining template would differ, because the tip
+    /// moved, transactions arrived, or time passed. The value is `None` until there is a block to mine on.
+    /// Never blocks.
+    fn template_base(&self) -> watch::Receiver<Option<TemplateBase>>;
 
     /// Returns a mining template that pays `reward_to`. With `wait_for_change_of`, first waits up to 30
     /// seconds for a template that differs from the named template.
@@ -542,7 +584,7 @@ pub trait Backend: Send + Sync + 'static {
         &self,
         reward_to: Address,
         wait_for_change_of: Option<String>,
-    ) -> impl Future<Output = Result<TemplateView, Refusal>> + Send;
+    ) -> ResponseFuture<'_, TemplateView>;
 
     /// Submits an external miner's solution for a template.
     fn solve(
@@ -551,5 +593,18 @@ pub trait Backend: Send + Sync + 'static {
         extra_nonce: u64,
         time: u32,
         nonce: u32,
-    ) -> impl Future<Output = Result<SolveView, Refusal>> + Send;
+    ) -> ResponseFuture<'_, SolveView>;
+}
+
+/// The operations that only a test network allows. No method blocks.
+pub(crate) trait TestNetworkApi {
+    /// Returns true if the node signs with the well-known development keys of Ethereum tools. Only test
+    /// networks allow this, and by default only if the RPC listens on loopback.
+    fn unlocks_test_accounts(&self) -> bool;
+
+    /// Returns true if the node accepts the operations of [`crate::test_controls`].
+    fn has_test_controls(&self) -> bool;
+
+    /// Performs an operation of the test controls, if the node has them and `secret` is theirs.
+    fn test_operation(&self, secret: B256, operation: Operation) -> Result<(), Refusal>;
 }

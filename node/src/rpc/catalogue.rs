@@ -11,7 +11,7 @@ use super::backend::{Backend, Simulation};
 use super::context::{Answer, Call};
 
 /// Handles `synod_contract`. It runs on the thread pool for contract execution, because it may call a beacon.
-pub(super) async fn contract<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn contract(mut call: Call<'_>) -> Answer {
     let address = call.arguments.address()?;
     let at = call.arguments.optional()?.unwrap_or(BlockReference::Latest);
     let implementations: Vec<Address> = call.arguments.optional()?.unwrap_or_default();
@@ -38,12 +38,12 @@ pub(crate) fn precompile_at(address: Address, fork: ForkName) -> Option<String> 
 }
 
 /// Handles `synod_catalogue`.
-pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn status(call: Call<'_>) -> Answer {
     call.read(|backend| Ok(backend.catalogue_status())).await
 }
 
 /// Handles `synod_declarations`.
-pub(super) async fn declarations<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn declarations(mut call: Call<'_>) -> Answer {
     let selector: Bytes = call.arguments.required()?;
     if ![4, 32].contains(&selector.len()) {
         return Err(Refusal::new(
@@ -54,12 +54,12 @@ pub(super) async fn declarations<B: Backend>(mut call: Call<'_, B>) -> Answer {
     call.read(move |backend| Ok(backend.catalogue().declarations(&selector))).await
 }
 
-struct StateAt<'a, B> {
-    backend: &'a B,
+struct StateAt<'a> {
+    backend: &'a dyn Backend,
     at: BlockReference,
 }
 
-impl<B: Backend> ContractState for StateAt<'_, B> {
+impl ContractState for StateAt<'_> {
     type Error = Refusal;
 
     fn code(&self, address: Address) -> Result<Bytes, Refusal> {

@@ -14,15 +14,15 @@ use super::context::{Answer, Call, json, json_within, response_too_large_error};
 /// The advice for a genesis that is too large for a response.
 pub(super) const COPY_GENESIS: &str = "copy genesis.json from a node's data directory";
 
-pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn status(call: Call<'_>) -> Answer {
     Ok(json(&call.into_context()?.backend.status()))
 }
 
-pub(super) async fn genesis<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn genesis(call: Call<'_>) -> Answer {
     let steps = call.into_steps()?;
     let kept = Arc::clone(&steps.context.genesis);
     let most = steps.context.limits.response_bytes as usize;
-    let read = move |backend: &B| {
+    let read = move |backend: &dyn Backend| {
         // Allow a larger file, because it may contain whitespace that the response omits.
         let may_fit = backend.genesis_bytes() <= 2 * most as u64;
         let answer =
@@ -32,21 +32,21 @@ pub(super) async fn genesis<B: Backend>(call: Call<'_, B>) -> Answer {
     steps.run_on(Lane::Reads, move |backend| kept.get_or_init(|| read(backend)).clone()).await
 }
 
-pub(super) async fn fees<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn fees(call: Call<'_>) -> Answer {
     Ok(json(&call.into_context()?.backend.fees()))
 }
 
-pub(super) async fn peers<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn peers(call: Call<'_>) -> Answer {
     Ok(json(&call.into_context()?.backend.peers()))
 }
 
-pub(super) async fn account<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn account(mut call: Call<'_>) -> Answer {
     let address = call.arguments.address()?;
     let at = call.arguments.optional()?;
     call.look_up(move |backend| backend.account(address, at)).await
 }
 
-pub(super) async fn history<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn history(mut call: Call<'_>) -> Answer {
     let address = call.arguments.address()?;
     let cursor: Option<String> = call.arguments.optional()?;
     let limit = call.arguments.next_count()?;
@@ -57,7 +57,7 @@ pub(super) async fn history<B: Backend>(mut call: Call<'_, B>) -> Answer {
     call.read(move |backend| backend.history(address, cursor.as_deref(), limit, kinds)).await
 }
 
-pub(super) async fn nonce_uses<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn nonce_uses(mut call: Call<'_>) -> Answer {
     let sender = call.arguments.address()?;
     let nonces: Vec<u64> = call.arguments.required()?;
     let cursor: Option<String> = call.arguments.optional()?;
@@ -68,18 +68,18 @@ pub(super) async fn nonce_uses<B: Backend>(mut call: Call<'_, B>) -> Answer {
     call.read(move |backend| backend.nonce_uses(sender, &nonces, cursor.as_deref())).await
 }
 
-pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn transaction(mut call: Call<'_>) -> Answer {
     let id = call.arguments.transaction_id()?;
     call.look_up(move |backend| backend.transaction(id)).await
 }
 
-pub(super) async fn block<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn block(mut call: Call<'_>) -> Answer {
     let reference = call.arguments.required()?;
     let full = call.arguments.optional()?.unwrap_or(false);
     call.read(move |backend| backend.block(reference, full)).await
 }
 
-pub(super) async fn headers<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn headers(mut call: Call<'_>) -> Answer {
     let from = Height(call.arguments.required()?);
     let count = call.arguments.next_count()?;
     call.read(move |backend| {
@@ -89,24 +89,19 @@ pub(super) async fn headers<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
-pub(super) async fn active_blocks<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn active_blocks(mut call: Call<'_>) -> Answer {
     let count = call.arguments.next_count()?;
     let below = call.arguments.optional()?.map(Height);
     call.read(move |backend| backend.active_blocks(count, below)).await
 }
 
-pub(super) async fn proof<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn proof(mut call: Call<'_>) -> Answer {
     let address = call.arguments.address()?;
     let with_epochs = call.arguments.optional()?.unwrap_or(true);
-    call.read(
-        move |backend| {
-            if with_epochs { backend.proof(address) } else { backend.proof_without_epochs(address) }
-        },
-    )
-    .await
+    call.read(move |backend| backend.proof(address, with_epochs)).await
 }
 
-pub(super) async fn inclusion<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn inclusion(mut call: Call<'_>) -> Answer {
     let reference = call.arguments.required()?;
     let indexes = call.arguments.required()?;
     call.read(move |backend| {
@@ -120,12 +115,12 @@ pub(super) async fn inclusion<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
-pub(super) async fn pool<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn pool(mut call: Call<'_>) -> Answer {
     let sender = call.arguments.optional_address()?;
     call.read(move |backend| backend.pool(sender)).await
 }
 
-pub(super) async fn submit<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn submit(mut call: Call<'_>) -> Answer {
     let bytes = call.arguments.bytes()?;
     let steps = call.into_steps()?;
     if bytes.len() > TRANSACTION_LIMIT {

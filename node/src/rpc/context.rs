@@ -19,15 +19,14 @@ use super::ethereum::{Followers, TestAccounts};
 use super::failed_calls::FailedCalls;
 use super::limits::{RpcLimits, SMALL_RESPONSE_BYTES};
 use super::methods::Method;
-use super::readers::Readers;
-use super::submissions::{Preparation, RecoveryPool, Submission};
+use super::readers::{Readers, Seat};
+use super::submissions::{Preparation, RecoveryPool};
 use crate::serving::budget::Budget;
 use crate::serving::client::Client;
 
 /// The state that all methods share.
-#[derive(Debug)]
-pub(super) struct Context<B> {
-    pub(super) backend: Arc<B>,
+pub(super) struct Context {
+    pub(super) backend: Arc<dyn Backend>,
     pub(super) limits: RpcLimits,
     readers: Readers,
     /// The thread pool for short queries, so that they never wait behind long queries.
@@ -44,8 +43,8 @@ pub(super) struct Context<B> {
     pub(super) stop: StopHandle,
 }
 
-impl<B: Backend> Context<B> {
-    pub(super) fn new(backend: Arc<B>, limits: &RpcLimits, stop: StopHandle) -> Self {
+impl Context {
+    pub(super) fn new(backend: Arc<dyn Backend>, limits: &RpcLimits, stop: StopHandle) -> Self {
         Self {
             test_accounts: backend
                 .unlocks_test_accounts()
@@ -127,24 +126,24 @@ impl io::Write for Bounded {
 
 /// A boxed job that reads from the backend and serialises the result within a size limit. Boxing ensures that
 /// the thread pool's code is compiled only once.
-type Reading<B> = Box<dyn FnOnce(&B, usize) -> Answer + Send>;
+type Reading = Box<dyn FnOnce(&dyn Backend, usize) -> Answer + Send>;
 
-fn as_json<B, T: Serialize>(read: impl FnOnce(&B) -> Result<T, Refusal> + Send + 'static) -> Reading<B> {
+fn as_json<T: Serialize>(read: impl FnOnce(&dyn Backend) -> Result<T, Refusal> + Send + 'static) -> Reading {
     Box::new(move |backend, most| json_within(&read(backend)?, most))
 }
 
 /// An RPC call as its handler receives it: the parameters, the caller and the shared state.
-pub(super) struct Call<'a, B> {
+pub(super) struct Call<'a> {
     pub(super) arguments: Arguments<'a>,
-    context: &'a Context<B>,
+    context: &'a Context,
     caller: &'a Arc<Caller>,
 }
 
-impl<'a, B: Backend> Call<'a, B> {
+impl<'a> Call<'a> {
     pub(super) fn new(
         method: &Method,
         params: &'a Params<'_>,
-        context: &'a Context<B>,
+        context: &'a Context,
         extensions: &'a Extensions,
     ) -> Result<Self, Refusal> {
         let arguments = Arguments::parse(params, method.parameters)?;
@@ -166,8 +165,8 @@ impl<'a, B: Backend> Call<'a, B> {
     }
 
     /// Returns the node's backend. Only its non-blocking methods may be called directly.
-    pub(super) fn backend(&self) -> &'a B {
-        &self.context.backend
+    pub(super) fn backend(&self) -> &'a dyn Backend {
+        &*self.context.backend
     }
 
     /// Returns the maximum response size for the caller's transport.
@@ -181,7 +180,7 @@ impl<'a, B: Backend> Call<'a, B> {
 
     /// Fails if the call has surplus parameters, and otherwise returns the RPC server's shared state. Used by
     /// RPC methods that need no worker thread.
-    pub(super) fn into_context(self) -> Result<&'a Context<B>, Refusal> {
+    pub(super) fn into_context(self) -> Result<&'a Context, Refusal> {
         self.arguments.ensure_no_more().map(|()| self.context)
     }
 
@@ -189,7 +188,7 @@ impl<'a, B: Backend> Call<'a, B> {
     pub(super) fn execute<T, F>(self, execute: F) -> impl Future<Output = Answer>
     where
         T: Serialize,
-        F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
+        F: FnOnce(&dyn Backend) -> Result<T, Refusal> + Send + 'static,
     {
         self.respond_on_lane(Lane::Executions, as_json(execute))
     }
@@ -198,7 +197,7 @@ impl<'a, B: Backend> Call<'a, B> {
     pub(super) fn look_up<T, F>(self, look: F) -> impl Future<Output = Answer>
     where
         T: Serialize,
-        F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
+        F: FnOnce(&dyn Backend) -> Result<T, Refusal> + Send + 'static,
     {
         self.respond_on_lane(Lane::LookUps, as_json(look))
     }
@@ -207,13 +206,13 @@ impl<'a, B: Backend> Call<'a, B> {
     pub(super) fn read<T, F>(self, read: F) -> impl Future<Output = Answer>
     where
         T: Serialize,
-        F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
+        F: FnOnce(&dyn Backend) -> Result<T, Refusal> + Send + 'static,
     {
         self.respond_on_lane(Lane::Reads, as_json(read))
     }
 
     /// Runs a read and serialises its result, both on the thread pool for `lane`.
-    async fn respond_on_lane(self, lane: Lane, read: Reading<B>) -> Answer {
+    async fn respond_on_lane(self, lane: Lane, read: Reading) -> Answer {
         let steps = self.into_steps()?;
         let most = steps.max_response_bytes();
         steps.run_on(lane, move |backend| read(backend, most)).await
@@ -221,19 +220,19 @@ impl<'a, B: Backend> Call<'a, B> {
 
     /// Fails if the call has surplus parameters, and otherwise returns a handle with which an RPC method can
     /// run several backend reads on the worker threads.
-    pub(super) fn into_steps(self) -> Result<Steps<'a, B>, Refusal> {
+    pub(super) fn into_steps(self) -> Result<Steps<'a>, Refusal> {
         let Self { arguments, context, caller } = self;
         arguments.ensure_no_more().map(|()| Steps { context, caller })
     }
 }
 
 /// An RPC call whose parameters have been parsed, and which can run reads on the thread pools.
-pub(super) struct Steps<'a, B> {
-    pub(super) context: &'a Context<B>,
+pub(super) struct Steps<'a> {
+    pub(super) context: &'a Context,
     caller: &'a Arc<Caller>,
 }
 
-impl<B: Backend> Steps<'_, B> {
+impl Steps<'_> {
     /// Returns the maximum response size for the caller's transport (HTTP or WebSocket).
     pub(super) fn max_response_bytes(&self) -> usize {
         let limits = &self.context.limits;
@@ -242,7 +241,7 @@ impl<B: Backend> Steps<'_, B> {
     }
 
     /// Returns a function that reports the largest response that the caller's memory budget currently allows.
-    pub(super) fn response_capacity_fn(&self) -> impl Fn() -> usize + Send + use<B> {
+    pub(super) fn response_capacity_fn(&self) -> impl Fn() -> usize + Send + use<> {
         let outbox = Arc::clone(&self.caller.outbox);
         let most = self.max_response_bytes();
         move || if outbox.is_below_share() { most } else { most.min(SMALL_RESPONSE_BYTES) }
@@ -251,11 +250,10 @@ impl<B: Backend> Steps<'_, B> {
     /// Submits a transaction that names its sender. It uses the recovery pool only to stay behind the
     /// connection's earlier transactions.
     pub(super) async fn submit(&self, transaction: Transaction, bytes: usize) -> Result<SubmitView, Refusal> {
+        let submission = Arc::clone(&self.context.backend).submit(transaction);
         if self.caller.submissions.is_idle() {
-            return self.context.backend.submit(transaction).await;
+            return submission.await;
         }
-        let backend = Arc::clone(&self.context.backend);
-        let submission: Submission = Box::pin(async move { backend.submit(transaction).await });
         self.prepare_and_submit(bytes, Box::new(|| Ok(submission))).await
     }
 
@@ -271,27 +269,35 @@ impl<B: Backend> Steps<'_, B> {
     }
 
     /// Runs the backend query `read` on the thread pool that `lane` selects.
-    ///
-    /// The caller's memory budget for responses is checked before waiting for a thread, and again afterwards.
-    /// Other calls of the same caller may have filled the budget during the wait.
     pub(super) async fn run_on<T, F>(&self, lane: Lane, read: F) -> Result<T, Refusal>
     where
         T: Send + 'static,
-        F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
+        F: FnOnce(&dyn Backend) -> Result<T, Refusal> + Send + 'static,
     {
+        let turn = self.caller.acquire_call_permit(lane).await;
+        let Some(seat) = self.wait_for_thread(lane, turn.is_some()).await? else {
+            return batch_turns::read_here(|| read(&*self.context.backend));
+        };
+        let backend = Arc::clone(&self.context.backend);
+        seat.run(move || read(&*backend)).await
+    }
+
+    /// Waits for a thread of `lane`. Returns `None` if the call is part of a batch that now runs on such a thread.
+    ///
+    /// The caller's memory budget for responses is checked before waiting for a thread, and again afterwards.
+    /// Other calls of the same caller may have filled the budget during the wait.
+    async fn wait_for_thread(&self, lane: Lane, has_turn: bool) -> Result<Option<Seat<'_>>, Refusal> {
         let Self { context, caller } = *self;
-        let turn = caller.acquire_call_permit(lane).await;
         loop {
             caller.ensure_response_capacity().await?;
             if batch_turns::may_read_here(lane) {
-                return batch_turns::read_here(|| read(&context.backend));
+                return Ok(None);
             }
-            let seat = context.thread_pool(lane).acquire_thread(&caller.pass.client, turn.is_some()).await?;
+            let seat = context.thread_pool(lane).acquire_thread(&caller.pass.client, has_turn).await?;
             if batch_turns::can_move() {
                 batch_turns::move_to(lane, seat.into_owned()).await;
             } else if caller.has_response_capacity() {
-                let backend = Arc::clone(&context.backend);
-                return seat.run(move || read(&backend)).await;
+                return Ok(Some(seat));
             }
         }
     }

@@ -6,13 +6,13 @@ use synod_ledger::overrides::{BlockOverride, Overrides};
 use synod_types::Address;
 use synod_vm::fork::OSAKA;
 
-use super::backend::{Backend, Simulation};
+use super::backend::Simulation;
 use super::context::{Answer, Call};
 
 /// The maximum number of topics in a contract event.
 const TOPICS: usize = 4;
 
-pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn call(mut call: Call<'_>) -> Answer {
     let simulation = Simulation {
         call: call.arguments.required()?,
         at: call.arguments.optional()?,
@@ -23,7 +23,7 @@ pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
     call.execute(move |backend| backend.call(&simulation)).await
 }
 
-pub(super) async fn estimate_gas<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn estimate_gas(mut call: Call<'_>) -> Answer {
     let simulation = Simulation {
         call: call.arguments.required()?,
         at: call.arguments.optional()?,
@@ -43,14 +43,14 @@ fn with_time(seconds: u64) -> Overrides {
     }
 }
 
-pub(super) async fn trace<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn trace(mut call: Call<'_>) -> Answer {
     let id = call.arguments.transaction_id()?;
     call.execute(move |backend| backend.trace(id)).await
 }
 
 /// Handles `synod_authorizations`, which lists a transaction's EIP-7702 authorisations. It runs on the thread
 /// pool for contract execution, because recovering hundreds of signers is as costly as running code.
-pub(super) async fn authorizations<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn authorizations(mut call: Call<'_>) -> Answer {
     let id = call.arguments.transaction_id()?;
     call.execute(move |backend| {
         let view = backend.transaction(id)?;
@@ -65,7 +65,7 @@ pub(super) async fn authorizations<B: Backend>(mut call: Call<'_, B>) -> Answer 
     .await
 }
 
-pub(super) async fn logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn logs(mut call: Call<'_>) -> Answer {
     let request: LogsRequest = call.arguments.required()?;
     check_filter_limits(&request.filter, call.limits().filter_values)?;
     if request.cursor.as_ref().is_some_and(|cursor| cursor.len() > 64) {
@@ -74,13 +74,13 @@ pub(super) async fn logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
     call.read(move |backend| backend.logs(request)).await
 }
 
-pub(super) async fn code<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn code(mut call: Call<'_>) -> Answer {
     let address = call.arguments.address()?;
     let at = call.arguments.optional()?;
     call.look_up(move |backend| backend.code(address, at)).await
 }
 
-pub(super) async fn storage<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn storage(mut call: Call<'_>) -> Answer {
     let address = call.arguments.address()?;
     let slot = call.arguments.required()?;
     let at = call.arguments.optional()?;

@@ -4,12 +4,11 @@
 use serde_json::{Value, json};
 
 use super::arguments::{Form, Parameter};
-use super::backend::Backend;
 use super::context::{Answer, Call, json as answer};
 use super::ethereum;
 use super::methods::{self, Method};
 
-pub(super) async fn document<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn document(call: Call<'_>) -> Answer {
     call.into_context()?;
     Ok(answer(&openrpc()))
 }

@@ -41,7 +41,7 @@ struct Log {
 }
 
 /// Handles `synod_failed_calls`.
-pub(super) async fn poll<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn poll(mut call: Call<'_>) -> Answer {
     let cursor: Option<String> = call.arguments.optional()?;
     let failed_calls = call.failed_calls();
     call.look_up(move |backend| {
@@ -81,7 +81,7 @@ impl FailedCalls {
     pub(super) fn record(
         &self,
         method: &str,
-        backend: &impl Backend,
+        backend: &dyn Backend,
         simulation: &Simulation,
         refusal: &Refusal,
     ) {
@@ -146,7 +146,7 @@ impl Log {
 /// Describes a failed request. If its execution has failed, executes it again for its messages and accounts.
 fn describe_failure(
     method: &str,
-    backend: &impl Backend,
+    backend: &dyn Backend,
     simulation: &Simulation,
     refusal: &Refusal,
 ) -> FailedCallView {
@@ -171,10 +171,11 @@ fn describe_failure(
     let Some(failure) = backend.call(&simulation).ok().filter(|result| !result.succeeded) else {
         return rejected;
     };
-    let accessed = match backend.watch(&Traced::Simulation(Box::new(simulation)), Accessed::default()) {
-        Ok((_, accessed)) => accessed.access_list().into_iter().map(|(address, _)| address).collect(),
-        Err(_) => Vec::new(),
-    };
+    let accessed =
+        match backend.execute_with_tracer(&Traced::Simulation(Box::new(simulation)), Accessed::default()) {
+            Ok((_, accessed)) => accessed.access_list().into_iter().map(|(address, _)| address).collect(),
+            Err(_) => Vec::new(),
+        };
     FailedCallView {
         rejection: None,
         output: failure.output,

@@ -40,11 +40,11 @@ pub fn all() -> impl Iterator<Item = &'static Method> {
 }
 
 /// Builds the jsonrpsee module that serves all methods from `backend`.
-pub(super) fn register<B: Backend>(
-    backend: Arc<B>,
+pub(super) fn register(
+    backend: Arc<dyn Backend>,
     limits: &RpcLimits,
     stop: StopHandle,
-) -> Result<RpcModule<Context<B>>, RegisterMethodError> {
+) -> Result<RpcModule<Context>, RegisterMethodError> {
     let mut module = RpcModule::new(Context::new(backend, limits, stop));
     register_calls(&mut module)?;
     subscriptions::register(&mut module)?;
@@ -54,12 +54,12 @@ pub(super) fn register<B: Backend>(
 
 /// A method handler. All handlers have this one type, so that the server code around them is compiled only
 /// once.
-type Answering<B> = for<'a> fn(Call<'a, B>) -> Pin<Box<dyn Future<Output = Answer> + Send + 'a>>;
+type Answering = for<'a> fn(Call<'a>) -> Pin<Box<dyn Future<Output = Answer> + Send + 'a>>;
 
-pub(super) fn register_call<B: Backend>(
-    module: &mut RpcModule<Context<B>>,
+pub(super) fn register_call(
+    module: &mut RpcModule<Context>,
     method: &'static Method,
-    answer: Answering<B>,
+    answer: Answering,
 ) -> Result<(), RegisterMethodError> {
     module.register_async_method(method.name, move |params, context, extensions| async move {
         answer(Call::new(method, &params, &context, &extensions)?)
@@ -74,8 +74,8 @@ macro_rules! methods {
         pub(super) const CALLS: &[Method] =
             &[$(Method { name: $name, parameters: &[$($parameter),*], returns: $returns }),*];
 
-        pub(super) fn register_calls<B: Backend>(
-            module: &mut RpcModule<Context<B>>,
+        pub(super) fn register_calls(
+            module: &mut RpcModule<Context>,
         ) -> Result<(), RegisterMethodError> {
             let mut rows = CALLS.iter();
             $(

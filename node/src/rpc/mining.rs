@@ -4,14 +4,13 @@ use std::time::Duration;
 
 use synod_api::types::{ErrorCode, Refusal};
 
-use super::backend::Backend;
 use super::context::{Answer, Call, json};
 
 /// The time after which a long poll fails if the backend has not responded. The backend normally responds
 /// within 30 seconds.
 const LONG_POLL_TIMEOUT: Duration = Duration::from_secs(35);
 
-pub(super) async fn template<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn template(mut call: Call<'_>) -> Answer {
     let reward_to = call.arguments.address()?;
     let wait_for_change_of: Option<String> = call.arguments.optional()?;
     let client = call.client();
@@ -31,7 +30,7 @@ pub(super) async fn template<B: Backend>(mut call: Call<'_, B>) -> Answer {
     answer.unwrap_or_else(|_| Err(Refusal::internal())).map(|view| json(&view))
 }
 
-pub(super) async fn solve<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn solve(mut call: Call<'_>) -> Answer {
     let template_id: String = call.arguments.required()?;
     let extra_nonce = call.arguments.exact_number()?;
     let time = call.arguments.required()?;

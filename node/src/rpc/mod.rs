@@ -53,8 +53,6 @@ pub mod tokens;
 mod tests;
 
 pub use arguments::{Form, Parameter};
-pub use backend::{
-    Backend, Boundary, ChangesQuery, Pending, PendingAccount, Simulation, TemplateBase, Tips, Traced,
-};
+pub use backend::{Boundary, ChangesQuery, Pending, PendingAccount, Simulation, TemplateBase, Tips, Traced};
 pub use limits::{RpcConfig, RpcLimits};
 pub use server::{RpcServer, ServerError};

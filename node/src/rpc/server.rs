@@ -79,7 +79,7 @@ pub struct RpcServer {
 
 impl RpcServer {
     /// Starts the server on the current tokio runtime.
-    pub async fn start<B: Backend>(config: RpcConfig, backend: Arc<B>) -> Result<Self, ServerError> {
+    pub(crate) async fn start(config: RpcConfig, backend: Arc<dyn Backend>) -> Result<Self, ServerError> {
         Self::serve(config, |limits, stop| methods::register(backend, limits, stop)).await
     }
 

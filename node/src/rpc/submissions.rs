@@ -4,7 +4,7 @@
 //! and each WebSocket therefore has a queue, from which one pool thread at a time takes a chunk:
 //!
 //! ```text
-//!   handler ──► the connection's queue ──► pool thread: recover, start `Backend::submit` ──► handler awaits it
+//!   handler ──► the connection's queue ──► pool thread: recover, start the submission ──► handler awaits it
 //! ```
 //!
 //! The pool thread starts the submissions itself. If the handlers did, they would race with each other, and a
@@ -12,13 +12,13 @@
 
 use std::collections::VecDeque;
 use std::fmt;
-use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 
 use synod_api::types::{ErrorCode, Refusal, SubmitView};
 use tokio::sync::oneshot;
 
+use super::backend::ResponseFuture;
 use super::readers::Readers;
 use crate::serving::budget::{Budget, Claim};
 use crate::serving::client::Client;
@@ -31,8 +31,8 @@ const ENTRY_OVERHEAD_BYTES: usize = 512;
 
 type Response = Result<SubmitView, Refusal>;
 
-/// A call of `Backend::submit`. Its first poll fixes the transaction's place in the mempool's queue.
-pub(super) type Submission = Pin<Box<dyn Future<Output = Response> + Send>>;
+/// A call of `TransactionApi::submit`. Its first poll fixes the transaction's place in the mempool's queue.
+pub(super) type Submission = ResponseFuture<'static, SubmitView>;
 /// The work that a pool thread does before a transaction is submitted, such as recovering its sender.
 pub(super) type Preparation = Box<dyn FnOnce() -> Result<Submission, Refusal> + Send>;
 

@@ -23,8 +23,8 @@ use super::context::{Context, json};
 use super::limits::SMALL_RESPONSE_BYTES;
 
 /// The sending side of one accepted subscription.
-pub(super) struct Subscriber<B> {
-    context: Arc<Context<B>>,
+pub(super) struct Subscriber {
+    context: Arc<Context>,
     pub(super) sink: SubscriptionSink,
     caller: Arc<Caller>,
     _filter_bytes: OwnedSemaphorePermit,
@@ -34,12 +34,12 @@ pub(super) struct Subscriber<B> {
 /// to send, or `None` if the subscriber is up to date.
 pub(super) type Steps<T> = Result<Option<(Cursor, Vec<T>)>, Refusal>;
 
-impl<B: Backend> Subscriber<B> {
+impl Subscriber {
     /// Accepts a subscription if its filter fits in the connection's memory budget, and rejects it otherwise.
     /// Returns `None` if the subscription does not start.
     pub(super) async fn accept(
         pending: PendingSubscriptionSink,
-        context: Arc<Context<B>>,
+        context: Arc<Context>,
         extensions: &Extensions,
         filter_bytes: Result<usize, Refusal>,
     ) -> Option<Self> {
@@ -67,7 +67,7 @@ impl<B: Backend> Subscriber<B> {
         &self,
         boundary: Boundary,
         mut cursor: Cursor,
-        steps: impl Fn(&B, Cursor) -> Steps<T> + Send + Sync + 'static,
+        steps: impl Fn(&dyn Backend, Cursor) -> Steps<T> + Send + Sync + 'static,
     ) -> Result<(), Refusal> {
         let mut tips = self.context.backend.tips();
         let steps = Arc::new(steps);
@@ -101,7 +101,7 @@ impl<B: Backend> Subscriber<B> {
     /// subscriber, and a value such as the subscriber's new cursor, which is returned.
     pub(super) async fn query_and_notify<V: Send + 'static, T: Serialize + Send + Sync + 'static>(
         &self,
-        read: impl FnOnce(&B) -> Result<Option<(V, Vec<T>)>, Refusal> + Send + 'static,
+        read: impl FnOnce(&dyn Backend) -> Result<Option<(V, Vec<T>)>, Refusal> + Send + 'static,
     ) -> Result<Option<V>, Refusal> {
         let _turn = self.caller.acquire_call_permit(Lane::Subscriptions).await;
         if self.sink.is_closed() {
@@ -113,7 +113,7 @@ impl<B: Backend> Subscriber<B> {
             .thread_pool(Lane::Subscriptions)
             .acquire_thread(&self.caller.pass.client, true)
             .await?;
-        let Some((value, messages)) = seat.run(move || read(&backend)).await? else { return Ok(None) };
+        let Some((value, messages)) = seat.run(move || read(&*backend)).await? else { return Ok(None) };
         for message in &messages {
             self.send(message).await;
         }

@@ -24,15 +24,15 @@ const STEPS: usize = 64;
 /// because one block can have up to 10,000 transactions.
 const STEPS_WITH_TRANSACTIONS: usize = 1;
 
-pub(super) fn register<B: Backend>(module: &mut RpcModule<Context<B>>) -> Result<(), RegisterMethodError> {
+pub(super) fn register(module: &mut RpcModule<Context>) -> Result<(), RegisterMethodError> {
     module.register_subscription(SUBSCRIBE.name, "synod_subscription", UNSUBSCRIBE.name, serve)?;
     Ok(())
 }
 
-async fn serve<B: Backend>(
+async fn serve(
     params: Params<'static>,
     pending: PendingSubscriptionSink,
-    context: Arc<Context<B>>,
+    context: Arc<Context>,
     extensions: Extensions,
 ) {
     let opened = Subscription::open(params, &context, extensions.get()).await;
@@ -61,9 +61,9 @@ struct Subscription {
 impl Subscription {
     /// Parses the parameters of `synod_subscribe`, and checks that the node still has the block from which
     /// the client wants to resume.
-    async fn open<B: Backend>(
+    async fn open(
         params: Params<'static>,
-        context: &Context<B>,
+        context: &Context,
         caller: Option<&Arc<Caller>>,
     ) -> Result<(Self, Cursor), Refusal> {
         let mut arguments = Arguments::parse(&params, SUBSCRIBE.parameters)?;
@@ -102,7 +102,7 @@ impl Subscription {
         self.accounts.len() * size_of::<Address>() + self.filter.as_ref().map_or(0, filter_bytes)
     }
 
-    fn events_after(&self, backend: &impl Backend, after: Cursor) -> Steps<Event> {
+    fn events_after(&self, backend: &dyn Backend, after: Cursor) -> Steps<Event> {
         let limit = match self.topic {
             Topic::Transactions | Topic::Logs => STEPS_WITH_TRANSACTIONS,
             Topic::Blocks | Topic::Settled => STEPS,

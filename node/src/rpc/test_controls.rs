@@ -13,14 +13,14 @@ use crate::test_controls::{ChainState, DecidedBlock, GivenBlocks, Head, Operatio
 /// How long `synod_test_propose` waits for the chain to grow.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(super) async fn set_clock<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn set_clock(mut call: Call<'_>) -> Answer {
     let secret = call.arguments.required()?;
     let ahead_ms = call.arguments.required()?;
     call.into_context()?.backend.test_operation(secret, Operation::SetClock { ahead_ms })?;
     Ok(json(&true))
 }
 
-pub(super) async fn check<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn check(mut call: Call<'_>) -> Answer {
     let secret = call.arguments.required()?;
     let address = call.arguments.address()?;
     let encoded: Option<Bytes> = call.arguments.optional()?;
@@ -35,13 +35,13 @@ pub(super) async fn check<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
-pub(super) async fn propose<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn propose(mut call: Call<'_>) -> Answer {
     let secret = call.arguments.required()?;
     let blocks: GivenBlocks = call.arguments.required()?;
     let steps = call.into_steps()?;
     let is_standby = blocks.standby;
     let last_height = blocks.last_height();
-    let propose = move |backend: &B| backend.test_operation(secret, Operation::Propose(blocks));
+    let propose = move |backend: &dyn Backend| backend.test_operation(secret, Operation::Propose(blocks));
     steps.run_on(Lane::Executions, propose).await?;
     if is_standby {
         return Ok(json(&()));
@@ -59,7 +59,7 @@ pub(super) async fn propose<B: Backend>(mut call: Call<'_, B>) -> Answer {
         }
     }
 
-    let describe = move |backend: &B| {
+    let describe = move |backend: &dyn Backend| {
         let block = backend.block_head(BlockReference::Height(last_height))?;
         let receipts = backend.block_receipts(&block)?;
         let outcomes = receipts.iter().map(|receipt| (receipt.transaction.0, receipt.succeeded)).collect();

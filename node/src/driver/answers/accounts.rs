@@ -7,23 +7,19 @@ use synod_api::types::{AccountView, BlockReference, ErrorCode, ProofView, Refusa
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::AccountProof;
 use synod_ledger::state::StateRead;
-use synod_types::{Address, codec};
+use synod_types::{Address, Epoch, codec};
 
 use super::backend::NodeBackend;
 use super::refusals;
+use crate::rpc::backend::{AccountApi, CommitteeApi};
 
 /// How long an RPC request waits for the ledger's thread, or for a block's certificate.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay before retrying an account proof when the tip block has no finality certificate.
 const PROOF_RETRY_DELAY: Duration = Duration::from_millis(10);
 
-impl NodeBackend {
-    /// Returns an account's state after a block, with its pending amounts.
-    pub(super) fn account_view(
-        &self,
-        address: Address,
-        at: Option<BlockReference>,
-    ) -> Result<AccountView, Refusal> {
+impl AccountApi for NodeBackend {
+    fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, Refusal> {
         let block = self.resolve_block(at.unwrap_or(BlockReference::Latest))?;
         let view = self.chain.reader().view_at(block.0).map_err(refusals::no_state)?;
         // States are read by height, so a reverted block would otherwise be reported with the balance of
@@ -48,9 +44,14 @@ impl NodeBackend {
         })
     }
 
-    /// Proves an account at the chain tip. The proof lacks the ends of earlier epochs.
-    pub(super) fn account_proof(&self, address: Address) -> Result<ProofView, Refusal> {
+    fn proof(&self, address: Address, with_epochs: bool) -> Result<ProofView, Refusal> {
         let (proof, certificate) = self.certified_proof(address)?;
+        let epochs = match &certificate {
+            Some(certificate) if with_epochs => {
+                self.epoch_ends(Epoch(0)..certificate.statement.position.epoch)?
+            }
+            _ => Vec::new(),
+        };
         let is_absent = proof.account.is_empty();
         Ok(ProofView {
             address,
@@ -62,10 +63,12 @@ impl NodeBackend {
             header: proof.header.to_bytes().into(),
             commitment: codec::encode(&proof.commitment).into(),
             certificate: certificate.map(|certificate| certificate.to_bytes().into()),
-            epochs: Vec::new(),
+            epochs,
         })
     }
+}
 
+impl NodeBackend {
     /// Returns an account proof at the chain tip, with the tip's finality certificate. Under EPaxos, only
     /// some blocks have their own certificate, so the proof is retried at later tips until a timeout.
     fn certified_proof(&self, address: Address) -> Result<(AccountProof, Option<Certificate>), Refusal> {

@@ -1,20 +1,39 @@
 //! Resolves block references, and reads blocks, headers and receipts.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use alloy_primitives::U256;
-use synod_api::types::{BlockReference, BlockView, Refusal};
-use synod_ledger::SharedReceipts;
+use synod_api::types::{ActiveBlocks, BlockReference, BlockView, Refusal};
+use synod_ledger::{Executed, SharedReceipts};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{Block, BlockHash, Height};
+use tokio::sync::watch;
 
 use super::backend::NodeBackend;
 use super::refusals;
-use crate::rpc::backend::{lowest_stored_height, pruned_block_error};
+use crate::driver::views;
+use crate::rpc::backend::{BlockApi, Tips, lowest_stored_height, pruned_block_error};
+use crate::rpc::changes::chain_changed_error;
 
-impl NodeBackend {
-    /// Returns a block with its depth, work and reward.
-    pub(super) fn block_view(&self, reference: BlockReference, full: bool) -> Result<BlockView, Refusal> {
+/// A page of `synod_active_blocks` ends once its blocks hold this many transactions, because each block is read
+/// whole.
+const PAGE_TRANSACTIONS: usize = 1_000;
+
+impl BlockApi for NodeBackend {
+    fn tips(&self) -> watch::Receiver<Tips> {
+        self.chain.tips()
+    }
+
+    fn heights(&self) -> (Height, Height) {
+        (lowest_stored_height(self.chain.history_base()), self.chain.reader().head().height())
+    }
+
+    fn blocks_in_memory(&self, heights: RangeInclusive<u64>) -> Option<Vec<Arc<Executed>>> {
+        self.chain.reader().recent_blocks_with_receipts(heights)
+    }
+
+    fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, Refusal> {
         let (height, hash) = self.resolve_block(reference)?;
         let block = self.block_of(height, hash)?;
         let is_best = self.chain.is_on_best_chain(height, hash);
@@ -27,8 +46,20 @@ impl NodeBackend {
         Ok(BlockView { depth, settled, work, reward, ..BlockView::new(&block, full, self.genesis_hash()) })
     }
 
-    /// Returns the receipts of a block. Fails if the block is not on the best chain.
-    pub(super) fn receipts_on_best_chain(&self, block: &Block) -> Result<SharedReceipts, Refusal> {
+    fn whole_block(&self, reference: BlockReference) -> Result<Arc<Block>, Refusal> {
+        let (height, hash) = self.resolve_block(reference)?;
+        self.block_of(height, hash)
+    }
+
+    fn block_head(&self, reference: BlockReference) -> Result<Block, Refusal> {
+        let (height, hash) = self.resolve_block(reference)?;
+        match self.chain.reader().recent_block(&hash) {
+            Some(block) if height > self.chain.history_base() => Ok(block.without_transactions()),
+            _ => Ok(self.block_of(height, hash)?.without_transactions()),
+        }
+    }
+
+    fn block_receipts(&self, block: &Block) -> Result<SharedReceipts, Refusal> {
         let height = block.height();
         let hash = block.hash();
         let receipts = self.chain.reader().cached_receipts(block).map_err(refusals::internal)?;
@@ -40,8 +71,7 @@ impl NodeBackend {
         }
     }
 
-    /// Returns up to `count` encoded headers of the best chain, beginning at `from`.
-    pub(super) fn read_headers(&self, from: Height, count: u32) -> Result<Vec<[u8; HEADER_LENGTH]>, Refusal> {
+    fn headers(&self, from: Height, count: u32) -> Result<Vec<[u8; HEADER_LENGTH]>, Refusal> {
         let tip = self.chain.reader().head().height();
         let end = from.0.saturating_add(u64::from(count)).min(tip.0.saturating_add(1));
         let mut headers = Vec::new();
@@ -56,6 +86,42 @@ impl NodeBackend {
         Ok(headers)
     }
 
+    fn active_blocks(&self, count: u32, below: Option<Height>) -> Result<ActiveBlocks, Refusal> {
+        let reader = self.chain.reader();
+        let head = reader.head();
+        let last_below = |below: Height| {
+            let highest = Height(below.0.saturating_sub(1)).min(head.height());
+            reader.last_active_block(highest).map_err(refusals::internal)
+        };
+        let mut blocks = Vec::new();
+        let mut transactions = 0;
+        let mut next = last_below(below.unwrap_or(Height(u64::MAX)))?;
+        while let Some(height) = next
+            && blocks.len() < count as usize
+            && transactions < PAGE_TRANSACTIONS
+        {
+            let block = reader
+                .cached_block_at(height)
+                .map_err(refusals::internal)?
+                .ok_or_else(chain_changed_error)?;
+            transactions += block.transactions.len();
+            blocks.push(views::summary(&block));
+            next = last_below(height)?;
+        }
+        // Blocks are read by height, so a reorganisation could have mixed two branches.
+        if !self.chain.is_on_best_chain(head.height(), head.hash) {
+            return Err(chain_changed_error());
+        }
+        Ok(ActiveBlocks {
+            next_below: next.and(blocks.last()).map(|block| block.height),
+            blocks,
+            height: head.height(),
+            oldest_height: self.oldest_kept_height().unwrap_or_default(),
+        })
+    }
+}
+
+impl NodeBackend {
     /// Resolves a block reference to a height and a hash.
     pub(super) fn resolve_block(&self, reference: BlockReference) -> Result<(Height, BlockHash), Refusal> {
         let height = match reference {
@@ -104,18 +170,9 @@ impl NodeBackend {
         }
     }
 
-    /// Returns a block without its transactions.
-    pub(super) fn read_block_head(&self, reference: BlockReference) -> Result<Block, Refusal> {
-        let (height, hash) = self.resolve_block(reference)?;
-        match self.chain.reader().recent_block(&hash) {
-            Some(block) if height > self.chain.history_base() => Ok(block.without_transactions()),
-            _ => Ok(self.block_of(height, hash)?.without_transactions()),
-        }
-    }
-
     /// Reads the block with this height and hash. Tries the faster lookup by height first, since most
     /// requested blocks are on the best chain.
-    pub(super) fn block_of(&self, height: Height, hash: BlockHash) -> Result<Arc<Block>, Refusal> {
+    fn block_of(&self, height: Height, hash: BlockHash) -> Result<Arc<Block>, Refusal> {
         let reader = self.chain.reader();
         if (Height(1)..=reader.base()).contains(&height) {
             return Err(self.missing_block_error(&BlockReference::Height(height)));

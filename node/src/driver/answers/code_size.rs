@@ -8,7 +8,7 @@ use synod_vm::{Execution, Halt, Status};
 
 use super::backend::NodeBackend;
 use super::contracts::{SHRINK, revert_or_halt_reason};
-use crate::rpc::Traced;
+use crate::rpc::backend::{TraceWith, Traced};
 
 /// A tracer that records the second operand of the last instruction. For the `RETURN` that ends a contract
 /// creation, this operand is the code size.
@@ -31,7 +31,7 @@ impl NodeBackend {
         if ran.status == Status::Halt(Halt::CodeTooLong)
             && let traced = what()
             && let Some(limit) = self.code_size_limit_for(&traced)
-            && let Ok((again, CodeSizeTracer(size))) = self.run_traced(&traced, CodeSizeTracer(0))
+            && let Ok((again, CodeSizeTracer(size))) = self.execute_with_tracer(&traced, CodeSizeTracer(0))
             && again.status == ran.status
         {
             return Some(format!(

@@ -19,8 +19,7 @@ use super::backend::NodeBackend;
 use super::console::ConsoleTracer;
 use super::gas_ceiling::GasCeiling;
 use super::refusals;
-use crate::rpc::Simulation;
-use crate::rpc::backend::pruned_block_error;
+use crate::rpc::backend::{ContractApi, PendingApi, Simulation, pruned_block_error};
 use crate::rpc::query_limits::{EVENT_BYTES, EVENT_LOGS, MEMORY_BYTES, TIME};
 
 /// The hint shown when a contract exceeds the size limit.
@@ -29,9 +28,8 @@ pub(super) const SHRINK: &str = "turn on the compiler's optimiser (solc --optimi
 /// The default number of logs in one page of results.
 const LOGS: u32 = 1_000;
 
-impl NodeBackend {
-    /// Simulates a call without changing the state, and returns its result.
-    pub(super) fn simulate_call(&self, simulation: &Simulation) -> Result<CallView, Refusal> {
+impl ContractApi for NodeBackend {
+    fn call(&self, simulation: &Simulation) -> Result<CallView, Refusal> {
         let (outcome, console) = self.simulate_with_tracer(simulation, ConsoleTracer::default())?;
         let execution = outcome.answer;
         Ok(CallView {
@@ -48,6 +46,95 @@ impl NodeBackend {
         })
     }
 
+    fn estimate_gas(&self, simulation: &Simulation) -> Result<EstimateView, Refusal> {
+        let ceiling = self.gas_ceiling(simulation);
+        let mut simulation = simulation.clone();
+        simulation.call.gas_limit = Some(ceiling.gas());
+        let mut estimate = self.search_gas_limit(&simulation).map_err(|refusal| match refusal.code {
+            ErrorCode::GasTooLow => refusal.hint(ceiling.advice()),
+            _ => refusal,
+        })?;
+        if estimate.reason == Some(Halt::OutOfGas.to_string()) {
+            estimate.reason = Some(format!("out of gas: {}", ceiling.advice()));
+        }
+        Ok(estimate)
+    }
+
+    fn estimate_ceiling(&self, simulation: &Simulation) -> u64 {
+        self.gas_ceiling(simulation).gas()
+    }
+
+    fn simulate(&self, plan: &Plan, at: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, Refusal> {
+        let reader = self.chain.reader();
+        let Some(at) = at else {
+            let next = self.pending_block_context();
+            return self.run_within_rpc_limits(|bounds| {
+                let base = |host: &dyn Host, block: &_| {
+                    reader.simulate(&Base { host, block, hash: B256::ZERO, now_seconds: 0 }, plan, bounds)
+                };
+                reader.inspect_next(&next, bounds, base)?.answer
+            });
+        };
+        let (height, hash) = self.resolve_block(at)?;
+        let now_seconds = if at == BlockReference::Latest { self.clock.wall().seconds() } else { 0 };
+        let ran = self.run_within_rpc_limits(|bounds| {
+            reader.inspect(height, |host, block| {
+                reader.simulate(&Base { host, block, hash: hash.0, now_seconds }, plan, bounds)
+            })
+        })?;
+        ensure_ran_at_block(&ran, hash)?;
+        ran.answer.map_err(simulation_error)
+    }
+
+    fn logs(&self, request: LogsRequest) -> Result<LogsPage, Refusal> {
+        let head = self.chain.reader().head().height();
+        let to = request.to_height.unwrap_or(head).min(head);
+        let from = match &request.cursor {
+            Some(cursor) => parse_cursor(cursor)?,
+            None => LogPlace { height: request.from_height.unwrap_or(head), index: 0 },
+        };
+        let limit = request.limit.unwrap_or(LOGS) as usize;
+        if limit == 0 || limit > PAGE_LOGS {
+            return Err(Refusal::new(
+                ErrorCode::LimitExceeded,
+                format!("limit must be from 1 to {PAGE_LOGS}"),
+            )
+            .hint("request the rest in further calls"));
+        }
+        let page = self.chain.reader().logs(&ledger_filter(&request.filter), from, to, limit);
+        let page = page.map_err(logs_error)?;
+        let next_cursor = page.next.map(|place| format!("{}.{}", place.height, place.index));
+        Ok(LogsPage { logs: page.logs.into_iter().map(log_item).collect(), next_cursor, height: head })
+    }
+
+    fn code(&self, address: Address, at: Option<BlockReference>) -> Result<CodeView, Refusal> {
+        let (height, hash) = self.resolve_block(at.unwrap_or(BlockReference::Latest))?;
+        let read = self.chain.reader().code(height, &address).map_err(refusals::no_state)?;
+        if read.block_hash != hash {
+            return Err(refusals::not_on_best_chain(hash));
+        }
+        let (code_hash, code) =
+            read.answer.map_or((None, Default::default()), |(hash, code)| (Some(hash), code));
+        Ok(CodeView { address, code, code_hash, height: read.height, block_hash: read.block_hash })
+    }
+
+    fn storage(
+        &self,
+        address: Address,
+        slot: B256,
+        at: Option<BlockReference>,
+    ) -> Result<StorageView, Refusal> {
+        let (height, hash) = self.resolve_block(at.unwrap_or(BlockReference::Latest))?;
+        let read = self.chain.reader().slot(height, &address, &slot).map_err(refusals::no_state)?;
+        if read.block_hash != hash {
+            return Err(refusals::not_on_best_chain(hash));
+        }
+        let value = B256::from(read.answer);
+        Ok(StorageView { address, slot, value, height: read.height, block_hash: read.block_hash })
+    }
+}
+
+impl NodeBackend {
     /// Simulates a call under a tracer, either at a given block or as part of the next block. A call at the
     /// latest block uses the current time as its timestamp, because the latest block of an idle chain may be
     /// old.
@@ -74,23 +161,8 @@ impl NodeBackend {
         }
     }
 
-    /// Estimates the gas that a call needs.
-    pub(super) fn estimate_call_gas(&self, simulation: &Simulation) -> Result<EstimateView, Refusal> {
-        let ceiling = self.gas_ceiling(simulation);
-        let mut simulation = simulation.clone();
-        simulation.call.gas_limit = Some(ceiling.gas());
-        let mut estimate = self.search_gas_limit(&simulation).map_err(|refusal| match refusal.code {
-            ErrorCode::GasTooLow => refusal.hint(ceiling.advice()),
-            _ => refusal,
-        })?;
-        if estimate.reason == Some(Halt::OutOfGas.to_string()) {
-            estimate.reason = Some(format!("out of gas: {}", ceiling.advice()));
-        }
-        Ok(estimate)
-    }
-
     /// Returns the highest gas limit that an estimate of this call tries.
-    pub(super) fn gas_ceiling(&self, simulation: &Simulation) -> GasCeiling {
+    fn gas_ceiling(&self, simulation: &Simulation) -> GasCeiling {
         let affordable = self.affordable_gas(simulation);
         GasCeiling::lowest(&self.intake.pool.rules().limits, affordable, simulation.call.gas_limit)
     }
@@ -136,33 +208,6 @@ impl NodeBackend {
         })
     }
 
-    /// Simulates the blocks in `plan` on top of block `at`, or on top of the pending block if `at` is `None`.
-    pub(super) fn simulate_plan(
-        &self,
-        plan: &Plan,
-        at: Option<BlockReference>,
-    ) -> Result<Vec<SimulatedBlock>, Refusal> {
-        let reader = self.chain.reader();
-        let Some(at) = at else {
-            let next = self.pending_block_context();
-            return self.run_within_rpc_limits(|bounds| {
-                let base = |host: &dyn Host, block: &_| {
-                    reader.simulate(&Base { host, block, hash: B256::ZERO, now_seconds: 0 }, plan, bounds)
-                };
-                reader.inspect_next(&next, bounds, base)?.answer
-            });
-        };
-        let (height, hash) = self.resolve_block(at)?;
-        let now_seconds = if at == BlockReference::Latest { self.clock.wall().seconds() } else { 0 };
-        let ran = self.run_within_rpc_limits(|bounds| {
-            reader.inspect(height, |host, block| {
-                reader.simulate(&Base { host, block, hash: hash.0, now_seconds }, plan, bounds)
-            })
-        })?;
-        ensure_ran_at_block(&ran, hash)?;
-        ran.answer.map_err(simulation_error)
-    }
-
     /// Converts a simulated call into a VM transaction, choosing a gas limit if none was given.
     fn to_vm_transaction(&self, simulation: &Simulation) -> Transaction {
         simulation
@@ -191,9 +236,8 @@ impl NodeBackend {
         let is_paid_first = simulation.at.is_none()
             && simulation.is_behind_others
             && !self.intake.pool.lock().incoming(from).is_zero();
-        let after_next = (is_paid_first && other.is_none())
-            .then(|| self.account_after_pending_block(from, B256::ZERO).ok())
-            .flatten();
+        let after_next =
+            (is_paid_first && other.is_none()).then(|| self.pending_account(from, B256::ZERO).ok()).flatten();
         let balance = after_next.map_or(balance.saturating_sub(waiting), |account| account.balance);
         let left = balance.saturating_sub(call.value);
         let gas = (left / U256::from(call.max_fee)).saturating_to::<u64>();
@@ -212,28 +256,6 @@ impl NodeBackend {
         ask: impl FnOnce(&Bounds<'_>) -> Result<T, CallError>,
     ) -> Result<T, Refusal> {
         run_with_limits(self.simulation_gas_limit(), TIME, ask)
-    }
-
-    /// Returns one page of the logs that match a request.
-    pub(super) fn find_logs(&self, request: &LogsRequest) -> Result<LogsPage, Refusal> {
-        let head = self.chain.reader().head().height();
-        let to = request.to_height.unwrap_or(head).min(head);
-        let from = match &request.cursor {
-            Some(cursor) => parse_cursor(cursor)?,
-            None => LogPlace { height: request.from_height.unwrap_or(head), index: 0 },
-        };
-        let limit = request.limit.unwrap_or(LOGS) as usize;
-        if limit == 0 || limit > PAGE_LOGS {
-            return Err(Refusal::new(
-                ErrorCode::LimitExceeded,
-                format!("limit must be from 1 to {PAGE_LOGS}"),
-            )
-            .hint("request the rest in further calls"));
-        }
-        let page = self.chain.reader().logs(&ledger_filter(&request.filter), from, to, limit);
-        let page = page.map_err(logs_error)?;
-        let next_cursor = page.next.map(|place| format!("{}.{}", place.height, place.index));
-        Ok(LogsPage { logs: page.logs.into_iter().map(log_item).collect(), next_cursor, height: head })
     }
 
     /// Returns the block's logs that match a subscriber's filter, and whether the list was truncated. Returns
@@ -265,38 +287,6 @@ impl NodeBackend {
             items.push(log_item(found));
         }
         Ok((!items.is_empty()).then_some((items, false)))
-    }
-
-    /// Returns an account's code at the given block.
-    pub(super) fn read_code(
-        &self,
-        address: Address,
-        at: Option<BlockReference>,
-    ) -> Result<CodeView, Refusal> {
-        let (height, hash) = self.resolve_block(at.unwrap_or(BlockReference::Latest))?;
-        let read = self.chain.reader().code(height, &address).map_err(refusals::no_state)?;
-        if read.block_hash != hash {
-            return Err(refusals::not_on_best_chain(hash));
-        }
-        let (code_hash, code) =
-            read.answer.map_or((None, Default::default()), |(hash, code)| (Some(hash), code));
-        Ok(CodeView { address, code, code_hash, height: read.height, block_hash: read.block_hash })
-    }
-
-    /// Returns the value of a storage slot at the given block.
-    pub(super) fn read_slot(
-        &self,
-        address: Address,
-        slot: B256,
-        at: Option<BlockReference>,
-    ) -> Result<StorageView, Refusal> {
-        let (height, hash) = self.resolve_block(at.unwrap_or(BlockReference::Latest))?;
-        let read = self.chain.reader().slot(height, &address, &slot).map_err(refusals::no_state)?;
-        if read.block_hash != hash {
-            return Err(refusals::not_on_best_chain(hash));
-        }
-        let value = B256::from(read.answer);
-        Ok(StorageView { address, slot, value, height: read.height, block_hash: read.block_hash })
     }
 }
 

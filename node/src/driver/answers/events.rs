@@ -1,17 +1,19 @@
 //! Builds the events that take a subscriber from its cursor to the head or to the last settled block.
 
-use synod_api::types::{ErrorCode, Event, EventKind, Refusal};
+use std::sync::Arc;
+
+use synod_api::types::{ErrorCode, Event, EventKind, RecentView, Refusal};
 use synod_ledger::SharedReceipts;
-use synod_types::Block;
+use synod_ledger::logs::FoundLog;
+use synod_types::{Block, BlockHash};
 
 use super::backend::NodeBackend;
 use crate::driver::views;
-use crate::rpc::backend::{Boundary, ChangesQuery};
+use crate::rpc::backend::{BlockApi, Boundary, ChangesQuery, EventApi};
 use crate::rpc::changes;
 
-impl NodeBackend {
-    /// Returns the events on the shortest path from the query's cursor.
-    pub(super) fn events_after(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal> {
+impl EventApi for NodeBackend {
+    fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal> {
         let tips = *self.chain.tips().borrow();
         let end = match query.boundary {
             Boundary::Head => tips.head.height,
@@ -56,8 +58,7 @@ impl NodeBackend {
         Ok(events)
     }
 
-    /// Returns the events of the abandoned branches that the client has not visited, or else the ordinary events.
-    pub(super) fn events_via_abandoned(
+    fn changes_via_abandoned(
         &self,
         query: ChangesQuery,
         visited_branches: &mut u64,
@@ -69,7 +70,7 @@ impl NodeBackend {
             visited_branches,
         )?;
         if steps.is_empty() {
-            return self.events_after(query);
+            return self.changes(query);
         }
         let filter = query.logs.unwrap_or_default();
         let mut events = Vec::new();
@@ -87,10 +88,29 @@ impl NodeBackend {
         Ok(events)
     }
 
+    fn abandoned_branches(&self) -> u64 {
+        self.chain.abandoned.count()
+    }
+
+    fn reverted_logs(&self, block: BlockHash) -> Option<Arc<[FoundLog]>> {
+        self.chain.abandoned.logs(block)
+    }
+
+    fn recent(&self) -> RecentView {
+        let mut recent = self.chain.recent.view();
+        // Omit reverted blocks that a later reorganisation put back on the best chain.
+        recent.lost.retain(|lost| {
+            self.chain.cursor_at(lost.block.height).is_none_or(|it| it.hash != lost.block.hash)
+        });
+        recent
+    }
+}
+
+impl NodeBackend {
     /// Returns the receipts of a block that a subscriber is about to see. Fails with `busy` if the block has just
     /// left the chain, so that the subscription computes its path again.
     pub(super) fn receipts_of_new_block(&self, block: &Block) -> Result<SharedReceipts, Refusal> {
-        self.receipts_on_best_chain(block).map_err(|refusal| match refusal.code {
+        self.block_receipts(block).map_err(|refusal| match refusal.code {
             ErrorCode::NotFound => changes::chain_changed_error(),
             _ => refusal,
         })

@@ -1,16 +1,22 @@
-//! Implements `synod_history`, which returns an account's transactions and transfers in pages.
+//! Implements `synod_history`, which returns an account's transactions and transfers in pages, and
+//! `synod_nonce_uses`, which finds the transactions that have used an account's nonces.
 
 use std::collections::BTreeSet;
 
-use synod_api::types::{ErrorCode, HistoryItem, HistoryKind, HistoryKinds, HistoryPage, Refusal};
+use synod_api::types::{
+    ErrorCode, HistoryItem, HistoryKind, HistoryKinds, HistoryPage, NonceUse, NonceUsesPage, Refusal,
+};
 use synod_ledger::account_history::{Movement, MovementKind, MovementPlace, Movements};
 use synod_ledger::state::{StateRead, View};
+use synod_ledger::used_nonces::{Continuation, SearchError, UsedNonce};
 use synod_types::{Address, BlockHash, Height, U256, UnixMillis};
 
 use super::backend::NodeBackend;
 use super::refusals;
 use crate::driver::views;
-use crate::rpc::query_limits::PAGE_READS;
+use crate::rpc::backend::HistoryApi;
+use crate::rpc::changes::chain_changed_error;
+use crate::rpc::query_limits::{NONCE_SEARCH_WORK, PAGE_READS};
 
 /// The number of token transfers that one page of [`HistoryKinds::DistinctTokens`] examines.
 const SEARCHED_TRANSFERS: usize = 20_000;
@@ -23,14 +29,15 @@ struct HistoryCursor {
     money: U256,
 }
 
-impl NodeBackend {
-    pub(super) fn history_page(
+impl HistoryApi for NodeBackend {
+    fn history(
         &self,
         account: Address,
         cursor: Option<&str>,
-        limit: usize,
+        limit: u32,
         kinds: HistoryKinds,
     ) -> Result<HistoryPage, Refusal> {
+        let limit = limit as usize;
         let reader = self.chain.reader();
         let wanted = movement_filter(kinds);
         let head = reader.head();
@@ -91,6 +98,42 @@ impl NodeBackend {
         Ok(HistoryPage { items, next_cursor, height, base_height })
     }
 
+    fn nonce_uses(
+        &self,
+        sender: Address,
+        nonces: &[u64],
+        cursor: Option<&str>,
+    ) -> Result<NonceUsesPage, Refusal> {
+        let from = cursor.map(read_nonce_cursor).transpose()?;
+        let reader = self.chain.reader();
+        let head = reader.head();
+        let result = reader.used_nonces(sender, nonces, head.height(), from, NONCE_SEARCH_WORK);
+        // Blocks and states are read by height, so a reorganisation could have mixed two branches.
+        if !self.chain.is_on_best_chain(head.height(), head.hash) {
+            return Err(chain_changed_error());
+        }
+        let used = match result {
+            Ok(used) => used,
+            Err(SearchError::ChainChanged) => return Err(chain_changed_error()),
+            Err(error) => return Err(refusals::internal(error)),
+        };
+        let item = |UsedNonce { nonce, id, height, index, is_authorization }| NonceUse {
+            nonce,
+            id,
+            height,
+            index,
+            is_authorization,
+        };
+        Ok(NonceUsesPage {
+            items: used.found.into_iter().map(item).collect(),
+            next_cursor: used.next.map(|next| format!("{}.{}", next.nonce, next.height)),
+            height: head.height(),
+            base_height: reader.base(),
+        })
+    }
+}
+
+impl NodeBackend {
     /// Returns the total of an account's mining rewards that are not yet spendable at `height`.
     pub(super) fn immature_rewards(&self, view: &View, height: Height, account: Address) -> U256 {
         if view.system().immature.is_zero() {
@@ -223,4 +266,12 @@ fn read_cursor(text: &str, kinds: HistoryKinds) -> Result<HistoryCursor, Refusal
     read().ok_or_else(|| {
         Refusal::new(ErrorCode::Malformed, "the cursor does not come from synod_history with these kinds")
     })
+}
+
+fn read_nonce_cursor(text: &str) -> Result<Continuation, Refusal> {
+    let read = || {
+        let (nonce, height) = text.split_once('.')?;
+        Some(Continuation { nonce: nonce.parse().ok()?, height: Height(height.parse().ok()?) })
+    };
+    read().ok_or_else(|| Refusal::new(ErrorCode::Malformed, "the cursor does not come from synod_nonce_uses"))
 }

@@ -12,7 +12,7 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use synod_api::diagnosis::hash_split_height;
 
 use crate::getwork::server::Figures;
-use crate::rpc::Backend;
+use crate::rpc::backend::StatusApi;
 use crate::web::openmetrics::{gauge, gauges};
 
 /// A Prometheus collector that reads the node's status at every scrape.

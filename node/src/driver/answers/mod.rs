@@ -1,15 +1,15 @@
 //! Handles RPC and monitoring requests for a running node.
 //!
-//! [`NodeBackend`] implements [`crate::rpc::Backend`]. It reads the state that the consensus thread and the
-//! ledger's thread publish. Only proofs and mining templates are produced on the ledger's thread itself.
+//! [`NodeBackend`] implements the traits of [`crate::rpc::backend`]. It reads the state that the consensus
+//! thread and the ledger's thread publish. Only proofs and mining templates are produced on the ledger's thread.
 //!
-//! - [`backend`] passes each request to its module, and answers the shortest itself.
+//! - [`backend`] defines the type, and returns the node's settings.
 //! - [`accounts`], [`blocks`] and [`transactions`] read these three; the last also serves the mempool.
 //! - [`events`] builds the events of subscriptions.
-//! - [`status`], [`history`] and [`rules`] implement `synod_status`, `synod_history` and `synod_rules`.
+//! - [`status`] reports the node's status, and [`history`] an account's past transactions.
 //! - [`contracts`] serves calls, gas estimates, logs and storage, and [`traces`] runs calls under a tracer.
-//! - [`active_blocks`] finds the newest blocks with transactions.
-//! - [`nonce_uses`] finds the transactions that have used an account's nonces.
+//! - [`pending`] builds the pending block.
+//! - [`committee`] serves the committee, its certificates and the chain rules, and [`mining`] serves miners.
 //! - [`console`] records the `console.log` messages of a simulated call.
 //! - [`code_size`] finds the size of a contract that exceeds the limit.
 //! - [`not_ready`] describes a node that cannot start yet.
@@ -21,10 +21,10 @@
 //! - [`warning_log`] logs the status's warnings.
 
 mod accounts;
-mod active_blocks;
 mod backend;
 mod blocks;
 mod code_size;
+mod committee;
 mod console;
 mod contracts;
 mod events;
@@ -32,14 +32,13 @@ mod gas_ceiling;
 mod health;
 mod history;
 mod metrics;
-mod nonce_uses;
+mod mining;
 pub(super) mod not_ready;
 mod own_branch;
 mod peer_history;
 mod pending;
 mod probes;
 mod refusals;
-mod rules;
 mod status;
 mod test_controls;
 mod test_secret;

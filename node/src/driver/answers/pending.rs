@@ -8,15 +8,45 @@ use synod_api::types::Refusal;
 use synod_ledger::call_in_next_block::Next;
 use synod_ledger::state::StateRead;
 use synod_pool::{BlockCapacity, Pool};
-use synod_types::{Address, B256, VerifiedTransaction};
+use synod_types::{Address, B256, Block, Receipt, VerifiedTransaction};
 use synod_vm::Host;
 
 use super::backend::NodeBackend;
-use crate::rpc::{PendingAccount, Simulation};
+use crate::rpc::backend::{PendingAccount, PendingApi, Simulation};
+
+impl PendingApi for NodeBackend {
+    fn pending_block(&self) -> Result<(Block, Vec<Receipt>), Refusal> {
+        Ok(self.chain.reader().next_block(self.clock.wall(), self.next_transactions()))
+    }
+
+    fn pending_account(&self, address: Address, slot: B256) -> Result<PendingAccount, Refusal> {
+        let waiting = nonces_of(&self.intake.pool.lock(), address);
+        let next = self.pending_block_context();
+        let look = |host: &dyn Host, _: &_| {
+            let account = host.account(&address).unwrap_or_default();
+            PendingAccount {
+                nonce: first_unused_nonce(account.nonce, &waiting),
+                balance: account.balance,
+                code: if account.has_code() { host.code(&account.code_hash) } else { Default::default() },
+                slot: host.storage(&address, &slot.into()).into(),
+            }
+        };
+        Ok(self.run_within_rpc_limits(|bounds| self.chain.reader().inspect_next(&next, bounds, look))?.answer)
+    }
+
+    fn pending_nonce(&self, address: Address) -> Option<u64> {
+        // The account's code, or other senders' pending transactions, might also change the nonce.
+        let pool = self.intake.pool.lock();
+        let waiting = (!pool.sets_other_nonces()).then(|| nonces_of(&pool, address))?;
+        drop(pool);
+        let account = self.chain.reader().view().account(&address);
+        (!account.has_code()).then(|| first_unused_nonce(account.nonce, &waiting))
+    }
+}
 
 impl NodeBackend {
     /// Returns the transactions that this node would put in the next block, in order.
-    pub(super) fn next_transactions(&self) -> Vec<VerifiedTransaction> {
+    fn next_transactions(&self) -> Vec<VerifiedTransaction> {
         let room = BlockCapacity::within(&self.intake.pool.rules().limits);
         let base_fee = self.intake.pool.base_fee();
         self.intake.pool.lock().select(room, base_fee)
@@ -53,36 +83,6 @@ impl NodeBackend {
         let is_time_frozen = as_latest && self.test_secret.is_some();
         let now = if is_time_frozen { self.chain.reader().head().time() } else { self.clock.wall() };
         Next { now, block, waiting: waiting.unwrap_or_default(), as_latest }
-    }
-
-    /// Returns an account and one of its storage slots in the state after the pending block.
-    pub(super) fn account_after_pending_block(
-        &self,
-        address: Address,
-        slot: B256,
-    ) -> Result<PendingAccount, Refusal> {
-        let waiting = nonces_of(&self.intake.pool.lock(), address);
-        let next = self.pending_block_context();
-        let look = |host: &dyn Host, _: &_| {
-            let account = host.account(&address).unwrap_or_default();
-            PendingAccount {
-                nonce: first_unused_nonce(account.nonce, &waiting),
-                balance: account.balance,
-                code: if account.has_code() { host.code(&account.code_hash) } else { Default::default() },
-                slot: host.storage(&address, &slot.into()).into(),
-            }
-        };
-        Ok(self.run_within_rpc_limits(|bounds| self.chain.reader().inspect_next(&next, bounds, look))?.answer)
-    }
-
-    /// Returns an account's pending nonce without executing anything. Returns `None` if the account's code or
-    /// other pending transactions might also change the nonce.
-    pub(super) fn pending_nonce_without_execution(&self, address: Address) -> Option<u64> {
-        let pool = self.intake.pool.lock();
-        let waiting = (!pool.sets_other_nonces()).then(|| nonces_of(&pool, address))?;
-        drop(pool);
-        let account = self.chain.reader().view().account(&address);
-        (!account.has_code()).then(|| first_unused_nonce(account.nonce, &waiting))
     }
 }
 

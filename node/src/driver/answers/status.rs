@@ -8,7 +8,9 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use synod_api::diagnosis::{CommitteeFacts, PeerFacts};
-use synod_api::types::{CacheView, CommitteeView, Concern, LinkView, MempoolSummary, StatusView, SyncView};
+use synod_api::types::{
+    CacheView, CommitteeView, Concern, LinkView, MempoolSummary, PeerView, StatusView, SyncView,
+};
 use synod_api::{codes, diagnosis};
 use synod_ledger::Executed;
 use synod_network::LinkInfo;
@@ -22,13 +24,14 @@ use crate::driver::pow::time::chain_ahead_warning;
 use crate::driver::stall::Stall;
 use crate::driver::views;
 use crate::faults;
+use crate::rpc::backend::StatusApi;
 
 /// Under proof of work, `eth_syncing` reports a few missing blocks only if the tip is older than this many
 /// milliseconds. On a busy chain, every node learns of a block shortly before it has executed it.
 const STALE_MS: u64 = 2_000;
 
-impl NodeBackend {
-    pub(super) fn status_view(&self) -> StatusView {
+impl StatusApi for NodeBackend {
+    fn status(&self) -> StatusView {
         let head = self.chain.reader().head();
         let genesis = self.chain.reader().genesis();
         let syncing = self.sync_progress(head.height());
@@ -125,6 +128,22 @@ impl NodeBackend {
         status
     }
 
+    fn lags_behind(&self) -> Option<Height> {
+        let head = self.chain.reader().head();
+        if self.rpc_backend.committee().is_some() {
+            return self.sync_progress(head.height()).map(|sync| sync.target_height);
+        }
+        let best = self.ordering.borrow().best_height;
+        let age_ms = self.clock.wall().0.saturating_sub(head.time().0);
+        lags(head.height(), best, age_ms).then_some(best)
+    }
+
+    fn peers(&self) -> Vec<PeerView> {
+        self.peers.views(&self.network, |peer| self.rpc_backend.mining()?.peer_clocks.ahead_seconds(peer))
+    }
+}
+
+impl NodeBackend {
     fn cache_view(&self) -> CacheView {
         let status = self.chain.reader().cache_status();
         CacheView {
@@ -262,17 +281,6 @@ impl NodeBackend {
         let mut jobs = self.chain.jobs.concerns(name, Instant::now());
         jobs.iter_mut().for_each(|job| job.sentence = job.sentence.replace(&*folder.to_string_lossy(), ""));
         disk.into_iter().chain(disorder).chain(jobs).collect()
-    }
-
-    /// Returns the network's chain height if this node lags behind it, for `eth_syncing`.
-    pub(super) fn network_height_if_behind(&self) -> Option<Height> {
-        let head = self.chain.reader().head();
-        if self.rpc_backend.committee().is_some() {
-            return self.sync_progress(head.height()).map(|sync| sync.target_height);
-        }
-        let best = self.ordering.borrow().best_height;
-        let age_ms = self.clock.wall().0.saturating_sub(head.time().0);
-        lags(head.height(), best, age_ms).then_some(best)
     }
 
     fn sync_progress(&self, height: Height) -> Option<SyncView> {

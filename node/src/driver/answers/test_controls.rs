@@ -5,11 +5,23 @@ use synod_types::genesis::Ordering;
 use synod_types::{B256, Bytes, Transaction, VerifiedTransaction};
 
 use super::backend::NodeBackend;
+use crate::rpc::backend::TestNetworkApi;
 use crate::test_controls::{GivenBlocks, LATEST_SECONDS, MAX_BLOCKS, Operation, unavailable_error};
 use crate::test_time;
 
-impl NodeBackend {
-    pub(super) fn perform_test_operation(&self, secret: B256, operation: Operation) -> Result<(), Refusal> {
+impl TestNetworkApi for NodeBackend {
+    fn unlocks_test_accounts(&self) -> bool {
+        let genesis = self.chain.reader().genesis();
+        genesis.testnet
+            && self.intake.pool.rules().ethereum_transactions
+            && (self.config.rpc.listen.ip().is_loopback() || self.config.rpc.unlock_test_accounts)
+    }
+
+    fn has_test_controls(&self) -> bool {
+        self.test_secret.is_some()
+    }
+
+    fn test_operation(&self, secret: B256, operation: Operation) -> Result<(), Refusal> {
         self.test_secret.ok_or_else(unavailable_error)?.check(secret)?;
         match operation {
             Operation::SetClock { ahead_ms } => {
@@ -23,7 +35,9 @@ impl NodeBackend {
             Operation::Propose(blocks) => self.accept_given_blocks(blocks),
         }
     }
+}
 
+impl NodeBackend {
     fn check_transaction(&self, transaction: Transaction) -> Result<(), Refusal> {
         let verified =
             transaction.verify(&self.intake.pool.rules().chain()).map_err(|error| Refusal::from(&error))?;

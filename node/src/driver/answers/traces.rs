@@ -2,15 +2,14 @@
 
 use synod_api::types::{CONSOLE_ADDRESS, ErrorCode, Refusal, TraceEffects, TraceView, TracedCall};
 use synod_ledger::call_at_block::Watched;
-use synod_types::TransactionId;
+use synod_types::{Block, TransactionId};
 use synod_vm::tracer::{CallKind, CallRecord, CallTracer, Tracer};
 use synod_vm::{Execution, Halt, Status};
 
 use super::backend::NodeBackend;
 use super::contracts::{log_view, revert_or_halt_reason, saturating_u32};
-use crate::rpc::backend::pruned_block_error;
+use crate::rpc::backend::{Simulation, TraceApi, TraceWith, Traced, pruned_block_error};
 use crate::rpc::catalogue::precompile_at;
-use crate::rpc::{Simulation, Traced};
 
 /// The maximum number of calls in one trace. `TRACE_BYTES` limits the size of their data.
 const TRACE_CALLS: usize = 10_000;
@@ -18,9 +17,8 @@ const TRACE_BYTES: usize = 4 * 1024 * 1024;
 /// The gas that some proxy contracts keep for themselves when they forward a call.
 const PROXY_RESERVE_GAS: u64 = 10_000;
 
-impl NodeBackend {
-    /// Executes a transaction again, and records its calls.
-    pub(super) fn trace_calls(&self, id: TransactionId) -> Result<TraceView, Refusal> {
+impl TraceApi for NodeBackend {
+    fn trace(&self, id: TransactionId) -> Result<TraceView, Refusal> {
         let watched = self.replay_with_tracer(id, CallTracer::new(TRACE_CALLS, TRACE_BYTES))?;
         let Execution { status, gas_used, gas_refunded, .. } = &watched.execution;
         let mut trace = TraceView {
@@ -52,7 +50,32 @@ impl NodeBackend {
         }
         Ok(trace)
     }
+}
 
+impl<T: Tracer> TraceWith<T> for NodeBackend {
+    fn execute_with_tracer(&self, what: &Traced, tracer: T) -> Result<(Execution, T), Refusal> {
+        match what {
+            Traced::Transaction(id) => {
+                let watched = self.replay_with_tracer(*id, tracer)?;
+                Ok((watched.execution, watched.tracer))
+            }
+            Traced::Simulation(simulation) => self
+                .simulate_with_tracer(simulation, tracer)
+                .map(|(outcome, tracer)| (outcome.answer, tracer)),
+        }
+    }
+
+    fn execute_block_with_tracer(
+        &self,
+        block: &Block,
+        tracer: &dyn Fn() -> T,
+        each: &mut dyn FnMut(TransactionId, Execution, T) -> bool,
+    ) -> Result<(), Refusal> {
+        self.run_within_rpc_limits(|bounds| self.chain.reader().trace_block(block, bounds, tracer, each))
+    }
+}
+
+impl NodeBackend {
     /// Returns why a simulated call failed. A proxy or a factory passes an inner halt on as a revert without
     /// data, so such a call may be simulated again under a tracer.
     pub(super) fn simulation_failure(
@@ -69,19 +92,6 @@ impl NodeBackend {
         let calls = traced_calls(tracer.records());
         let cause = TracedCall::find_cause(&calls, saturating_u32(tracer.omitted()))?;
         calls[cause].halt_reason().map(str::to_owned)
-    }
-
-    /// Re-executes an included transaction, or simulates a call, under a tracer.
-    pub(super) fn run_traced<T: Tracer>(&self, what: &Traced, tracer: T) -> Result<(Execution, T), Refusal> {
-        match what {
-            Traced::Transaction(id) => {
-                let watched = self.replay_with_tracer(*id, tracer)?;
-                Ok((watched.execution, watched.tracer))
-            }
-            Traced::Simulation(simulation) => self
-                .simulate_with_tracer(simulation, tracer)
-                .map(|(outcome, tracer)| (outcome.answer, tracer)),
-        }
     }
 
     fn replay_with_tracer<T: Tracer>(&self, id: TransactionId, tracer: T) -> Result<Watched<T>, Refusal> {

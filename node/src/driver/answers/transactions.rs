@@ -1,47 +1,54 @@
 //! Accepts submitted transactions, reports a transaction's status, and lists the mempool.
 
+use std::sync::Arc;
+
 use synod_api::types::{
     PoolEntry, PoolView, Refusal, SubmitOutcome, SubmitView, TransactionStatus, TransactionStatusView,
 };
 use synod_pool::{Listed, Waiting};
 use synod_types::{Address, Block, Transaction, TransactionId};
+use tokio::sync::broadcast;
 
 use super::backend::NodeBackend;
 use super::refusals;
 use crate::driver::intake::{AcceptedSubmission, SubmitError};
 use crate::driver::views;
-use crate::rpc::backend::{Pending, pruned_block_error};
+use crate::rpc::backend::{Pending, ResponseFuture, TransactionApi, pruned_block_error};
 use crate::rpc::query_limits::POOL_PAGE;
 
 /// A pending transaction younger than this many milliseconds is assumed to be about to enter a block. An
 /// older one is not, because its age shows that the validators are busy or have high latency.
 const IMMINENT_MS: u64 = 100;
 
-impl NodeBackend {
-    /// Submits a transaction to the mempool, and reports whether it is pending or already included.
-    pub(super) async fn submit_transaction(&self, transaction: Transaction) -> Result<SubmitView, Refusal> {
-        let submitted = self.intake.submit(transaction).await;
-        // The mempool learns of a block slightly after readers do, so a transaction that is still in the
-        // mempool may already be included.
-        if let Ok(AcceptedSubmission { id, is_new: false, .. }) | Err(SubmitError::Pool { id, .. }) =
-            &submitted
-            && let Some(included) = self.response_if_included(*id).await?
-        {
-            return Ok(included);
-        }
-        let submitted = submitted.map_err(|refused| refusals::submission_error(&refused))?;
-        Ok(SubmitView {
-            id: submitted.id,
-            outcome: SubmitOutcome::Pending,
-            height: None,
-            depth: None,
-            replaced: submitted.replaced,
-            reason: submitted.waiting.map(|waiting| waiting.to_string()),
+impl TransactionApi for NodeBackend {
+    fn submit(self: Arc<Self>, transaction: Transaction) -> ResponseFuture<'static, SubmitView> {
+        Box::pin(async move {
+            let submitted = self.intake.submit(transaction).await;
+            // The mempool learns of a block slightly after readers do, so a transaction that is still in the
+            // mempool may already be included.
+            if let Ok(AcceptedSubmission { id, is_new: false, .. }) | Err(SubmitError::Pool { id, .. }) =
+                &submitted
+                && let Some(included) = self.response_if_included(*id).await?
+            {
+                return Ok(included);
+            }
+            let submitted = submitted.map_err(|refused| refusals::submission_error(&refused))?;
+            Ok(SubmitView {
+                id: submitted.id,
+                outcome: SubmitOutcome::Pending,
+                height: None,
+                depth: None,
+                replaced: submitted.replaced,
+                reason: submitted.waiting.map(|waiting| waiting.to_string()),
+            })
         })
     }
 
-    /// Looks for a transaction in the chain, and then in the mempool.
-    pub(super) fn transaction_status(&self, id: TransactionId) -> Result<TransactionStatusView, Refusal> {
+    fn arrivals(&self) -> broadcast::Receiver<TransactionId> {
+        self.intake.pool.arrivals()
+    }
+
+    fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, Refusal> {
         let tip_height = self.chain.reader().head().height();
         let genesis = self.genesis_hash();
         let mut answer = TransactionStatusView {
@@ -106,8 +113,7 @@ impl NodeBackend {
         Ok(answer)
     }
 
-    /// Returns true if a pending transaction is likely to be in the next block of a committee.
-    pub(super) fn is_about_to_be_included(&self, id: TransactionId) -> bool {
+    fn is_imminent(&self, id: TransactionId) -> bool {
         let pool = self.intake.pool.lock();
         let now = self.clock.wall();
         self.chain.reader().rules().ordering.has_committee()
@@ -115,8 +121,7 @@ impl NodeBackend {
             && pool.waiting(id, self.intake.pool.base_fee()) == Some(Waiting::Turn)
     }
 
-    /// Returns the size of the mempool, and the first of its transactions.
-    pub(super) fn pool_view(&self, sender: Option<Address>) -> Result<PoolView, Refusal> {
+    fn pool(&self, sender: Option<Address>) -> Result<PoolView, Refusal> {
         let pool = self.intake.pool.lock();
         let now = self.clock.wall();
         let base_fee = self.intake.pool.base_fee();
@@ -140,8 +145,7 @@ impl NodeBackend {
         })
     }
 
-    /// Lists up to `limit` pending transactions, each with whether it follows its sender's nonce without a gap.
-    pub(super) fn list_pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, Refusal> {
+    fn pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, Refusal> {
         let pool = self.intake.pool.lock();
         let listed = |entry: Listed<'_>| {
             let waiting = pool.waiting(entry.transaction.id(), 0);
@@ -160,7 +164,9 @@ impl NodeBackend {
             },
         })
     }
+}
 
+impl NodeBackend {
     /// Returns the submission response for a transaction that is already in a block, or `None` if it is not.
     async fn response_if_included(&self, id: TransactionId) -> Result<Option<SubmitView>, Refusal> {
         let located = self

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use synod_api::diagnosis::{WarningChange, WarningTracker, with_data_directory};
 
 use super::NodeBackend;
+use crate::rpc::backend::StatusApi;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -15,7 +16,7 @@ pub(in crate::driver) async fn log_warnings(backend: Weak<NodeBackend>) {
     loop {
         synod_network::ticks::sleep(POLL_INTERVAL).await;
         let Some(backend) = backend.upgrade() else { return };
-        for change in tracker.update(&backend.status_view(), Instant::now()) {
+        for change in tracker.update(&backend.status(), Instant::now()) {
             match change {
                 WarningChange::Began(warning) => {
                     let hint = with_data_directory(&warning.hint, &backend.config.folder);

@@ -4,9 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use synod_api::diagnosis::unreachable_quorum_error;
-use synod_api::types::{
-    CertificateView, CommitteeView, EvidenceView, MemberView, NoVote, ReadinessView, Refusal,
-};
+use synod_api::types::{CertificateView, CommitteeView, MemberView, NoVote, Refusal};
 use synod_consensus_core::committee::{Certificate, MemberIndex, Succession};
 use synod_ledger::Executed;
 use synod_ledger::snapshot::Snapshots;
@@ -88,30 +86,15 @@ impl CommitteeBackend {
         })
     }
 
-    /// Queries the members about their readiness for a committee change.
-    pub(in crate::driver) async fn readiness(&self) -> Result<ReadinessView, Refusal> {
-        self.readiness.query_members().await
-    }
-
     /// Returns the proofs of the committee changes that ended these epochs, or `None` if this node lacks a
     /// certificate.
     pub(in crate::driver) fn ends_of(&self, epochs: std::ops::Range<Epoch>) -> Option<Vec<Succession>> {
         self.epochs.ends_of(epochs)
     }
 
-    /// Returns the lowest certificate at or above `height`.
-    pub(in crate::driver) fn covering(&self, height: Height) -> Option<Certificate> {
-        self.certificates.covering(height)
-    }
-
     /// Returns the height of this node's newest snapshot.
     pub(in crate::driver) fn snapshot_height(&self) -> Option<Height> {
         self.snapshots.newest().map(|newest| newest.height())
-    }
-
-    /// Returns the stored evidence of members' faults.
-    pub(in crate::driver) fn evidence(&self) -> std::io::Result<Vec<EvidenceView>> {
-        self.evidence_folder.all()
     }
 
     /// Returns the height for a linearisable read.

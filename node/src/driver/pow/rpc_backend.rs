@@ -179,11 +179,6 @@ impl MiningBackend {
         self.external_miners.is_any_active(Instant::now())
     }
 
-    /// Subscribes to changes of the block on which mining templates are built.
-    pub(in crate::driver) fn template_base(&self) -> watch::Receiver<Option<TemplateBase>> {
-        self.base.clone()
-    }
-
     /// Returns the number of reorganisations that have reverted settled blocks.
     pub(in crate::driver) fn settled_reversals(&self) -> u64 {
         self.reorganisations.settled_reversals()

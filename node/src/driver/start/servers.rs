@@ -10,7 +10,8 @@ use crate::driver::answers::{HealthFigures, MinersFigures, NodeBackend, NodeFigu
 use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::supervisor::Supervisor;
 use crate::getwork::GetworkServer;
-use crate::rpc::{Backend, RpcServer};
+use crate::rpc::RpcServer;
+use crate::rpc::backend::MiningApi;
 use crate::serving::descriptors::Shares;
 use crate::web::{Probes, Readiness};
 
@@ -28,9 +29,9 @@ impl NodeServers {
         backend: Arc<NodeBackend>,
         mut registry: Registry,
     ) -> Result<Self, NodeError> {
-        let rpc = RpcServer::start(opening.rpc(), Arc::clone(&backend)).await?;
+        let rpc = RpcServer::start(opening.rpc(), backend.clone()).await?;
         let getwork =
-            serve_getwork(opening.config, opening.genesis.testnet, opening.shares, &backend).await?;
+            serve_getwork(opening.config, opening.genesis.testnet, opening.shares, backend.clone()).await?;
         registry.register_collector(Box::new(NodeFigures(Arc::clone(&backend))));
         registry.register_collector(Box::new(HealthFigures(Arc::clone(&backend))));
         if let Some(getwork) = &getwork {
@@ -67,11 +68,11 @@ fn probes(backend: Arc<NodeBackend>) -> Probes {
     })
 }
 
-async fn serve_getwork<B: Backend>(
+async fn serve_getwork(
     config: &Config,
     is_testnet: bool,
     shares: Shares,
-    backend: &Arc<B>,
+    backend: Arc<dyn MiningApi>,
 ) -> Result<Option<GetworkServer>, NodeError> {
     if !config.getwork.enabled {
         return Ok(None);
@@ -87,7 +88,7 @@ async fn serve_getwork<B: Backend>(
         allows_unsafe_recipient,
         first_extra_nonce,
         connections,
-        Arc::clone(backend),
+        backend,
     )
     .await?;
     tracing::info!(address = %server.address(), user = %config.user, "getwork: ready for miners");

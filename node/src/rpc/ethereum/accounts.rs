@@ -6,11 +6,10 @@ use synod_api::types::Refusal;
 
 use super::reference::Reference;
 use super::with_geth_state_wording;
-use crate::rpc::backend::Backend;
 use crate::rpc::caller::Lane;
 use crate::rpc::context::{Answer, Call, Steps, json};
 
-pub(super) async fn balance<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn balance(mut call: Call<'_>) -> Answer {
     let address: Address = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
     let Some(at) = at.resolve_unless_pending(call.backend()) else {
@@ -22,7 +21,7 @@ pub(super) async fn balance<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
-pub(super) async fn nonce<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn nonce(mut call: Call<'_>) -> Answer {
     let address: Address = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
     let Some(at) = at.resolve_unless_pending(call.backend()) else {
@@ -36,11 +35,8 @@ pub(super) async fn nonce<B: Backend>(mut call: Call<'_, B>) -> Answer {
 
 /// Returns an account's next nonce after its pending transactions. This usually needs only a lookup, and
 /// otherwise executes the pending block.
-pub(super) async fn pending_nonce<B: Backend>(
-    steps: &Steps<'_, B>,
-    address: Address,
-) -> Result<u64, Refusal> {
-    match steps.run_on(Lane::LookUps, move |backend| backend.pending_nonce(address)).await? {
+pub(super) async fn pending_nonce(steps: &Steps<'_>, address: Address) -> Result<u64, Refusal> {
+    match steps.run_on(Lane::LookUps, move |backend| Ok(backend.pending_nonce(address))).await? {
         Some(nonce) => Ok(nonce),
         None => {
             steps
@@ -52,7 +48,7 @@ pub(super) async fn pending_nonce<B: Backend>(
     }
 }
 
-pub(super) async fn code<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn code(mut call: Call<'_>) -> Answer {
     let address: Address = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
     let Some(at) = at.resolve_unless_pending(call.backend()) else {
@@ -64,7 +60,7 @@ pub(super) async fn code<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
-pub(super) async fn storage<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn storage(mut call: Call<'_>) -> Answer {
     let address: Address = call.arguments.required()?;
     let slot: U256 = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();

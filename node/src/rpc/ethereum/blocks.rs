@@ -29,38 +29,38 @@ const MOMENT: Duration = Duration::from_millis(100);
 /// How long a receipt request waits until the transaction's block is durable.
 const SYNC_WAIT: Duration = Duration::from_secs(5);
 
-pub(super) async fn number<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn number(call: Call<'_>) -> Answer {
     let tip = call.into_context()?.backend.tips().borrow().head;
     Ok(json(&U64::from(tip.height.0)))
 }
 
-pub(super) async fn by_number<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn by_number(mut call: Call<'_>) -> Answer {
     let at = call.arguments.required()?;
     block_response(call, at).await
 }
 
-pub(super) async fn by_hash<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn by_hash(mut call: Call<'_>) -> Answer {
     let at = hash_reference(call.arguments.required()?);
     block_response(call, at).await
 }
 
-async fn block_response<B: Backend>(mut call: Call<'_, B>, at: Reference) -> Answer {
+async fn block_response(mut call: Call<'_>, at: Reference) -> Answer {
     let full = call.arguments.optional()?.unwrap_or(false);
     respond_with_block(call, at, move |block, hash, style| BlockAnswer::new(block, hash, full, style)).await
 }
 
-pub(super) async fn transaction_count_by_number<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn transaction_count_by_number(mut call: Call<'_>) -> Answer {
     let at = call.arguments.required()?;
     respond_with_block(call, at, |block, _, _| U64::from(block.transactions.len())).await
 }
 
-pub(super) async fn transaction_count_by_hash<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn transaction_count_by_hash(mut call: Call<'_>) -> Answer {
     let at = hash_reference(call.arguments.required()?);
     respond_with_block(call, at, |block, _, _| U64::from(block.transactions.len())).await
 }
 
 /// Returns the uncle count of a block, which is always zero.
-pub(super) async fn uncle_count<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn uncle_count(mut call: Call<'_>) -> Answer {
     let at: Reference = call.arguments.required()?;
     call.read(move |backend| {
         Ok(none_if_not_found(backend.block_head(at.resolve_pending_as_latest(backend)))?.map(|_| U64::ZERO))
@@ -68,7 +68,7 @@ pub(super) async fn uncle_count<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
-pub(super) async fn transaction_at<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn transaction_at(mut call: Call<'_>) -> Answer {
     let at = call.arguments.required()?;
     let index: U64 = call.arguments.required()?;
     respond_with_block(call, at, move |block, hash, style| {
@@ -77,7 +77,7 @@ pub(super) async fn transaction_at<B: Backend>(mut call: Call<'_, B>) -> Answer 
     .await
 }
 
-pub(super) async fn raw_transaction_at<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn raw_transaction_at(mut call: Call<'_>) -> Answer {
     let at = call.arguments.required()?;
     let index: U64 = call.arguments.required()?;
     respond_with_block(call, at, move |block, _, _| {
@@ -93,8 +93,8 @@ fn hash_reference(hash: B256) -> Reference {
 /// Looks up the block `at`, and responds with the value that the callback `describe` derives from it, or with
 /// `null` if the block does not exist. The pending block is built on demand, and is passed to `describe` without
 /// a hash.
-async fn respond_with_block<B: Backend, T: Serialize>(
-    call: Call<'_, B>,
+async fn respond_with_block<T: Serialize>(
+    call: Call<'_>,
     at: Reference,
     describe: impl FnOnce(&Block, Option<BlockHash>, Style) -> T + Send + 'static,
 ) -> Answer {
@@ -109,19 +109,19 @@ async fn respond_with_block<B: Backend, T: Serialize>(
     .await
 }
 
-pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn transaction(mut call: Call<'_>) -> Answer {
     let id: TransactionId = call.arguments.required()?;
     call.look_up(move |backend| find_transaction(backend, id)).await
 }
 
-pub(super) async fn raw_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn raw_transaction(mut call: Call<'_>) -> Answer {
     let id: TransactionId = call.arguments.required()?;
     call.look_up(move |backend| Ok(decode_transaction(&backend.transaction(id)?)?.as_ref().map(raw))).await
 }
 
 /// Looks up a transaction in the chain or in the mempool.
-pub(super) fn find_transaction<B: Backend>(
-    backend: &B,
+pub(super) fn find_transaction(
+    backend: &dyn Backend,
     id: TransactionId,
 ) -> Result<Option<TransactionAnswer>, Refusal> {
     let found = backend.transaction(id)?;
@@ -148,11 +148,11 @@ fn inclusion_of(found: &TransactionStatusView) -> Option<Inclusion> {
 
 /// Handles `eth_getTransactionReceipt`. It waits briefly if the transaction is about to be included, because
 /// tools poll once right after sending and then only seconds later.
-pub(super) async fn receipt<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn receipt(mut call: Call<'_>) -> Answer {
     let id: TransactionId = call.arguments.required()?;
     let steps = call.into_steps()?;
     let most = steps.max_response_bytes();
-    let look = move |backend: &B| {
+    let look = move |backend: &dyn Backend| {
         if backend.is_imminent(id) {
             return Ok(ControlFlow::Continue(MOMENT));
         }
@@ -173,10 +173,7 @@ pub(super) async fn receipt<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 /// Returns a transaction's receipt, or `None` if the transaction is not in a block.
-pub(super) fn receipt_of<B: Backend>(
-    backend: &B,
-    id: TransactionId,
-) -> Result<Option<ReceiptAnswer>, Refusal> {
+pub(super) fn receipt_of(backend: &dyn Backend, id: TransactionId) -> Result<Option<ReceiptAnswer>, Refusal> {
     let Some(Inclusion { height, index, .. }) = inclusion_of(&backend.transaction(id)?) else {
         return Ok(None);
     };
@@ -188,7 +185,7 @@ pub(super) fn receipt_of<B: Backend>(
     Ok(is_there.then(|| receipt::of_transaction(&block, &receipts, index, Style::of(backend))).flatten())
 }
 
-pub(super) async fn receipts<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn receipts(mut call: Call<'_>) -> Answer {
     let at: Reference = call.arguments.required()?;
     let style = Style::of(call.backend());
     let Some(at) = at.resolve_unless_pending(call.backend()) else {
@@ -204,8 +201,8 @@ pub(super) async fn receipts<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 /// Returns a block of the best chain together with its receipts.
-pub(super) fn block_with_receipts<B: Backend>(
-    backend: &B,
+pub(super) fn block_with_receipts(
+    backend: &dyn Backend,
     at: BlockReference,
 ) -> Result<Option<(Arc<Block>, SharedReceipts)>, Refusal> {
     let Some(block) = none_if_not_found(backend.whole_block(at))? else { return Ok(None) };

@@ -20,7 +20,7 @@ use crate::rpc::context::{Answer, Call};
 /// change what the call accesses.
 const MOST_RUNS: usize = 4;
 
-pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn call(mut call: Call<'_>) -> Answer {
     let simulation = parse_simulated_call(&mut call, Some(BlockReference::Latest), true)?;
     let failed_calls = call.failed_calls();
     call.execute(move |backend| {
@@ -30,7 +30,7 @@ pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
-fn output_of<B: Backend>(backend: &B, simulation: &Simulation) -> Result<Bytes, Refusal> {
+fn output_of(backend: &dyn Backend, simulation: &Simulation) -> Result<Bytes, Refusal> {
     let outcome = backend.call(simulation).map_err(with_geth_state_wording)?;
     if outcome.succeeded {
         Ok(outcome.output)
@@ -41,7 +41,7 @@ fn output_of<B: Backend>(backend: &B, simulation: &Simulation) -> Result<Bytes, 
 
 /// Handles `eth_estimateGas`. If no block is given, the sender's pending transactions run first, because
 /// scripts send transactions without waiting for earlier ones.
-pub(super) async fn estimate_gas<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn estimate_gas(mut call: Call<'_>) -> Answer {
     let simulation = parse_simulated_call(&mut call, None, true)?;
     let failed_calls = call.failed_calls();
     call.execute(move |backend| {
@@ -52,7 +52,7 @@ pub(super) async fn estimate_gas<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 /// Estimates the gas limit of a call, and reports failures in geth's wording.
-pub(super) fn estimate<B: Backend>(backend: &B, simulation: &Simulation) -> Result<u64, Refusal> {
+pub(super) fn estimate(backend: &dyn Backend, simulation: &Simulation) -> Result<u64, Refusal> {
     let outcome = backend.estimate_gas(simulation).map_err(with_geth_state_wording);
     let lacks_gas = match &outcome {
         Ok(estimate) => estimate.halt == Some(HaltKind::OutOfGas),
@@ -81,7 +81,7 @@ struct Listed {
 /// Handles `eth_createAccessList`, which returns the accounts and slots that a call accesses, and the gas
 /// used with that list. A failing call also gets a list. If no block is given, the sender's pending
 /// transactions run first.
-pub(super) async fn access_list<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn access_list(mut call: Call<'_>) -> Answer {
     let mut simulation = parse_simulated_call(&mut call, None, false)?;
     call.execute(move |backend| {
         let entries = simulation.call.access_list.iter();
@@ -90,7 +90,7 @@ pub(super) async fn access_list<B: Backend>(mut call: Call<'_, B>) -> Answer {
         loop {
             let what = Traced::Simulation(Box::new(simulation.clone()));
             let (execution, accessed) =
-                backend.watch(&what, Accessed::default()).map_err(with_geth_state_wording)?;
+                backend.execute_with_tracer(&what, Accessed::default()).map_err(with_geth_state_wording)?;
             let view = |(address, slots): (_, Vec<U256>)| AccessView {
                 address,
                 slots: slots.into_iter().map(B256::from).collect(),
@@ -133,15 +133,14 @@ pub(super) fn geth_error_text(status: Status) -> Option<String> {
 }
 
 /// Prefixes geth's wording to the error of an estimate that lacked gas even at the highest allowed limit.
-fn with_gas_allowance_prefix(refusal: Refusal, gas: Option<u64>) -> Refusal {
-    let allowance = gas.map(|gas| format!(" ({gas})")).unwrap_or_default();
-    with_prefix(&format!("gas required exceeds allowance{allowance}"), refusal)
+fn with_gas_allowance_prefix(refusal: Refusal, gas: u64) -> Refusal {
+    with_prefix(&format!("gas required exceeds allowance ({gas})"), refusal)
 }
 
 /// Parses the parameters of a simulated call: the call, the block, the state overrides and, if
 /// `overrides_block` is set, the block overrides.
-fn parse_simulated_call<B: Backend>(
-    call: &mut Call<'_, B>,
+fn parse_simulated_call(
+    call: &mut Call<'_>,
     default: Option<BlockReference>,
     overrides_block: bool,
 ) -> Result<Simulation, Refusal> {

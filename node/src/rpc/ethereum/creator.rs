@@ -22,18 +22,18 @@ struct Creation {
 ///
 /// The Ape framework accepts any level. Otterscan itself needs methods that this node lacks, and the low
 /// level makes it report that immediately.
-pub(super) async fn api_level<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn api_level(call: Call<'_>) -> Answer {
     call.into_context().map(|_| json(&0))
 }
 
-pub(super) async fn creator<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn creator(mut call: Call<'_>) -> Answer {
     let contract = call.arguments.required()?;
     call.execute(move |backend| find_creation(backend, contract).map_err(with_geth_state_wording)).await
 }
 
 /// Finds the transaction that created a contract. Code cannot be removed after its creating transaction
 /// (EIP-6780), so a binary search finds the block.
-fn find_creation<B: Backend>(backend: &B, contract: Address) -> Result<Option<Creation>, Refusal> {
+fn find_creation(backend: &dyn Backend, contract: Address) -> Result<Option<Creation>, Refusal> {
     let at = |height| BlockReference::Height(Height(height));
     let has_code = |height| match backend.code(contract, Some(at(height))) {
         // Treat pruned state as having no code. If the search ends at a pruned height, it fails below.
@@ -50,9 +50,10 @@ fn find_creation<B: Backend>(backend: &B, contract: Address) -> Result<Option<Cr
         if has_code(middle)? { with = middle } else { without = middle }
     }
     backend.code(contract, Some(at(without)))?;
-    let tracer = || Creator { contract, found: None, before_calls: Vec::new() };
+    let tracer = || CreatorTracer { contract, found: None, before_calls: Vec::new() };
     let mut found = None;
-    backend.watch_block(&*backend.whole_block(at(with))?, tracer, |hash, _, tracer| {
+    let block = backend.whole_block(at(with))?;
+    backend.execute_block_with_tracer(&block, &tracer, &mut |hash, _, tracer: CreatorTracer| {
         found = tracer.found.map(|creator| Creation { hash, creator }).or(found.take());
         true
     })?;
@@ -60,7 +61,7 @@ fn find_creation<B: Backend>(backend: &B, contract: Address) -> Result<Option<Cr
 }
 
 /// A tracer that finds the creator of a contract, ignoring creations that are reverted.
-struct Creator {
+pub(crate) struct CreatorTracer {
     contract: Address,
     found: Option<Address>,
     /// For each call on the call stack, the creator that had been found when the call started. That value is
@@ -68,7 +69,7 @@ struct Creator {
     before_calls: Vec<Option<Address>>,
 }
 
-impl Tracer for Creator {
+impl Tracer for CreatorTracer {
     const STEPS: bool = false;
 
     fn enter(&mut self, start: &CallStart<'_>) {

@@ -18,7 +18,7 @@ use super::prestate::{self, PrestateOptions};
 use super::reference::Reference;
 use super::request::Unsigned;
 use super::{struct_logs, with_geth_state_wording, with_geth_wording};
-use crate::rpc::backend::{Backend, Traced};
+use crate::rpc::backend::{Backend, TraceWith, Traced};
 use crate::rpc::context::{Answer, Call, RAISE_RESPONSE_LIMIT, json};
 
 /// The maximum number of instructions in a trace. `STEPS_BYTES` limits the size of their records.
@@ -66,7 +66,7 @@ struct BlockItem {
     result: Box<RawValue>,
 }
 
-pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn transaction(mut call: Call<'_>) -> Answer {
     let hash: B256 = call.arguments.required()?;
     let options = call.arguments.optional()?.unwrap_or_default();
     let max_bytes = call.limits().response_bytes as usize;
@@ -76,7 +76,7 @@ pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
-pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn call(mut call: Call<'_>) -> Answer {
     let request: Unsigned = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
     let mut options: TraceOptions = call.arguments.optional()?.unwrap_or_default();
@@ -94,14 +94,14 @@ pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
-pub(super) async fn block<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn block(mut call: Call<'_>) -> Answer {
     let at: Reference = call.arguments.required()?;
     let options = call.arguments.optional()?.unwrap_or_default();
     let max_bytes = call.limits().response_bytes as usize;
     call.execute(move |backend| trace(backend, &Subject::Block(at), &options, max_bytes)).await
 }
 
-fn trace<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions, max_bytes: usize) -> Answer {
+fn trace(backend: &dyn Backend, subject: &Subject, options: &TraceOptions, max_bytes: usize) -> Answer {
     let config = options.tracer_config.unwrap_or_default();
     match options.tracer.as_deref() {
         Some("callTracer") => {
@@ -130,8 +130,8 @@ fn trace<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions, max
     }
 }
 
-fn trace_instructions<B: Backend>(
-    backend: &B,
+fn trace_instructions(
+    backend: &dyn Backend,
     subject: &Subject,
     options: &TraceOptions,
     max_bytes: usize,
@@ -159,7 +159,7 @@ fn trace_instructions<B: Backend>(
 
 impl Subject {
     /// Returns the number of logs that earlier transactions emitted in the traced transaction's block.
-    fn logs_before<B: Backend>(&self, backend: &B) -> Result<usize, Refusal> {
+    fn logs_before(&self, backend: &dyn Backend) -> Result<usize, Refusal> {
         let Self::One(Traced::Transaction(id)) = self else { return Ok(0) };
         let Some(height) = backend.transaction(*id)?.height else { return Ok(0) };
         let Some((_, receipts)) = block_with_receipts(backend, BlockReference::Height(height))? else {
@@ -170,16 +170,20 @@ impl Subject {
     }
 
     /// Executes the transactions, and serialises the trace of each with `write`.
-    fn execute_and_trace<B: Backend, T: Tracer>(
+    fn execute_and_trace<T: Tracer>(
         &self,
-        backend: &B,
+        backend: &dyn Backend,
         max_bytes: usize,
         tracer: impl Fn() -> T,
         write: impl Fn(&Execution, &T) -> Answer,
-    ) -> Answer {
+    ) -> Answer
+    where
+        dyn Backend: TraceWith<T>,
+    {
         let block = match self {
             Self::One(what) => {
-                let (execution, tracer) = backend.watch(what, tracer()).map_err(with_geth_wording)?;
+                let (execution, tracer) =
+                    backend.execute_with_tracer(what, tracer()).map_err(with_geth_wording)?;
                 return write(&execution, &tracer);
             }
             Self::Block(at) => match at.resolve_unless_pending(backend) {
@@ -189,7 +193,7 @@ impl Subject {
         };
         let mut items = Vec::new();
         let mut bytes = 0;
-        let each = |tx_hash, execution, tracer| {
+        let mut each = |tx_hash, execution, tracer| {
             let result = write(&execution, &tracer).and_then(|result| {
                 bytes += result.get().len();
                 if bytes > max_bytes {
@@ -201,7 +205,7 @@ impl Subject {
             items.push(result);
             items.last().is_some_and(Result::is_ok)
         };
-        backend.watch_block(&block, tracer, each).map_err(with_geth_state_wording)?;
+        backend.execute_block_with_tracer(&block, &tracer, &mut each).map_err(with_geth_state_wording)?;
         Ok(json(&items.into_iter().collect::<Result<Vec<_>, _>>()?))
     }
 }

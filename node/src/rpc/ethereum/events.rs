@@ -27,13 +27,13 @@ impl RecentEvents {
     ///
     /// # Errors
     /// Fails with `cursor_too_old` if the node no longer has the block's logs.
-    pub(super) fn logs_for_step<B: Backend>(
+    pub(super) fn logs_for_step(
         &self,
-        backend: &B,
+        backend: &dyn Backend,
         step: &Event,
         filter: &LogsFilter,
         skipped: usize,
-    ) -> Result<impl Iterator<Item = LogAnswer> + use<B>, Refusal> {
+    ) -> Result<impl Iterator<Item = LogAnswer> + use<>, Refusal> {
         let hash = step.block.hash;
         let joins = step.kind == EventKind::Block;
         let events = match step.logs {
@@ -50,7 +50,7 @@ impl RecentEvents {
         Ok(answers.map(move |answer| if joins { answer } else { answer.into_removed() }))
     }
 
-    fn load<B: Backend>(&self, backend: &B, hash: BlockHash) -> Result<Option<Arc<[FoundLog]>>, Refusal> {
+    fn load(&self, backend: &dyn Backend, hash: BlockHash) -> Result<Option<Arc<[FoundLog]>>, Refusal> {
         if let Some(events) = self.0.get(hash) {
             return Ok(Some(events));
         }

@@ -23,12 +23,12 @@ const MOST_PERCENTILES_IN_MEMORY: usize = 8;
 const MOST_RECEIPTS_IN_MEMORY: usize = 16_384;
 
 /// Handles `eth_gasPrice`, which returns the next block's base fee plus the suggested tip.
-pub(super) async fn gas_price<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn gas_price(call: Call<'_>) -> Answer {
     let fees = call.into_context()?.backend.fees();
     Ok(json(&U128::from(fees.next_base_fee.saturating_add(fees.suggested_tip))))
 }
 
-pub(super) async fn tip<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn tip(call: Call<'_>) -> Answer {
     Ok(json(&U128::from(call.into_context()?.backend.fees().suggested_tip)))
 }
 
@@ -57,7 +57,7 @@ impl History {
     }
 }
 
-pub(super) async fn history<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn history(mut call: Call<'_>) -> Answer {
     let count: U64 = call.arguments.required()?;
     let newest: Reference = call.arguments.required()?;
     let percentiles: Option<Vec<f64>> = call.arguments.optional()?;
@@ -79,8 +79,8 @@ pub(super) async fn history<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 /// Returns the result of [`read_fee_history`] without blocking, or `None` if that needs the disk or much work.
-fn fee_history_from_memory<B: Backend>(
-    backend: &B,
+fn fee_history_from_memory(
+    backend: &dyn Backend,
     count: u64,
     newest: Option<BlockReference>,
     percentiles: Option<&[f64]>,
@@ -109,8 +109,8 @@ fn fee_history_from_memory<B: Backend>(
     Some(history)
 }
 
-fn read_fee_history<B: Backend>(
-    backend: &B,
+fn read_fee_history(
+    backend: &dyn Backend,
     count: u64,
     newest: Option<BlockReference>,
     percentiles: Option<&[f64]>,
@@ -150,8 +150,8 @@ fn oldest_height(newest: Height, count: u64, lowest: Height) -> u64 {
     newest.0.saturating_add(1).saturating_sub(count.min(MOST_BLOCKS)).max(lowest.0)
 }
 
-fn head_with_receipts<B: Backend>(
-    backend: &B,
+fn head_with_receipts(
+    backend: &dyn Backend,
     at: BlockReference,
 ) -> Result<Option<(Block, SharedReceipts)>, Refusal> {
     let Some(block) = none_if_not_found(backend.block_head(at))? else { return Ok(None) };

@@ -109,16 +109,16 @@ enum FilterChanges {
     Transactions(Vec<Box<RawValue>>),
 }
 
-pub(super) async fn new_block_filter<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn new_block_filter(call: Call<'_>) -> Answer {
     install_filter(call, |context| Follows::Blocks(context.tips().borrow().head.into()))
 }
 
-pub(super) async fn new_pending_transaction_filter<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn new_pending_transaction_filter(mut call: Call<'_>) -> Answer {
     let full = call.arguments.optional()?.unwrap_or(false);
     install_filter(call, |backend| Follows::Arrivals(Arrivals::new(backend.arrivals(), full)))
 }
 
-pub(super) async fn new_log_filter<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn new_log_filter(mut call: Call<'_>) -> Answer {
     let filter: EventFilter = call.arguments.required()?;
     let search = filter.into_search(call.limits().filter_values)?;
     logs::require_unpruned(call.backend(), search.from)?;
@@ -131,14 +131,14 @@ pub(super) async fn new_log_filter<B: Backend>(mut call: Call<'_, B>) -> Answer 
     })
 }
 
-fn install_filter<B: Backend>(call: Call<'_, B>, follows: impl FnOnce(&B) -> Follows) -> Answer {
+fn install_filter(call: Call<'_>, follows: impl FnOnce(&dyn Backend) -> Follows) -> Answer {
     let followers = call.followers();
     let owner = call.client().clone();
     let follows = follows(&*call.into_context()?.backend);
     followers.filters.add(Filter { follows, owner, asked_at: Instant::now() }).map(|name| json(&name))
 }
 
-pub(super) async fn remove<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn remove(mut call: Call<'_>) -> Answer {
     let name: String = call.arguments.required()?;
     let followers = call.followers();
     call.into_context()?;
@@ -147,7 +147,7 @@ pub(super) async fn remove<B: Backend>(mut call: Call<'_, B>) -> Answer {
 
 /// Handles `eth_getFilterLogs`, which returns all logs that match a filter, including those returned by
 /// earlier polls.
-pub(super) async fn filter_logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn filter_logs(mut call: Call<'_>) -> Answer {
     let name: String = call.arguments.required()?;
     let FilterPosition::Events(filter, _) = call.followers().filters.touch_and_get_position(&name)? else {
         return Err(Refusal::new(ErrorCode::Malformed, "this filter is not a log filter"));
@@ -156,12 +156,12 @@ pub(super) async fn filter_logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 /// Handles `eth_getFilterChanges`, which returns the changes since the previous poll.
-pub(super) async fn changes<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn changes(mut call: Call<'_>) -> Answer {
     let name: String = call.arguments.required()?;
     let followers = call.followers();
     let steps = call.into_steps()?;
     let available_bytes = steps.response_capacity_fn();
-    let read = move |backend: &B| {
+    let read = move |backend: &dyn Backend| {
         let most = available_bytes();
         let news = match followers.filters.touch_and_get_position(&name)? {
             FilterPosition::Arrivals { full: true } => followers
@@ -193,9 +193,9 @@ impl Followers {
     /// Collects the new block hashes or logs for a polling filter, from position `from` up to the chain tip,
     /// and advances the filter. If the results exceed `answer_bytes`, the next poll continues where this one
     /// stopped, even within a block.
-    fn collect_changes<B: Backend>(
+    fn collect_changes(
         &self,
-        backend: &B,
+        backend: &dyn Backend,
         name: &str,
         from: &DeliveryCursor,
         search: Option<&Search>,
@@ -247,8 +247,8 @@ impl Followers {
     }
 }
 
-fn steps_after<B: Backend>(
-    backend: &B,
+fn steps_after(
+    backend: &dyn Backend,
     seen: &mut DeliveryCursor,
     search: Option<&Search>,
 ) -> Result<Vec<Event>, Refusal> {
@@ -327,9 +327,9 @@ impl Filters {
 
     /// Takes as many new pending transactions from a filter as fit into `answer_bytes`. A transaction that the node
     /// has dropped since its arrival is skipped.
-    fn take_pending_transactions<B: Backend>(
+    fn take_pending_transactions(
         &self,
-        backend: &B,
+        backend: &dyn Backend,
         name: &str,
         answer_bytes: usize,
     ) -> Result<Vec<Box<RawValue>>, Refusal> {

@@ -37,20 +37,20 @@ pub(super) const ENVELOPE_BYTES: usize = 256;
 pub(super) const BEYOND: &str = "block range extends beyond current head block";
 const FEWER_BLOCKS: &str = "ask for fewer blocks";
 
-pub(super) async fn logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn logs(mut call: Call<'_>) -> Answer {
     let filter: Filter = call.arguments.required()?;
     let search = filter.into_search(call.limits().filter_values)?;
     respond(call, search).await
 }
 
 /// Responds with all logs that match a filter.
-pub(super) async fn respond<B: Backend>(call: Call<'_, B>, search: Search) -> Answer {
+pub(super) async fn respond(call: Call<'_>, search: Search) -> Answer {
     let steps = call.into_steps()?;
     let max_bytes = steps.max_response_bytes();
     steps.run_on(Lane::Reads, move |backend| find(backend, &search, max_bytes)?.into_json()).await
 }
 
-fn find<B: Backend>(backend: &B, search: &Search, max_bytes: usize) -> Result<Matches, Refusal> {
+fn find(backend: &dyn Backend, search: &Search, max_bytes: usize) -> Result<Matches, Refusal> {
     if search.to == Reference::Pending {
         return find_up_to_pending(backend, search, max_bytes);
     }
@@ -61,11 +61,7 @@ fn find<B: Backend>(backend: &B, search: &Search, max_bytes: usize) -> Result<Ma
 }
 
 /// Searches a range that ends with the pending block, whose logs have a zero block hash.
-fn find_up_to_pending<B: Backend>(
-    backend: &B,
-    search: &Search,
-    max_bytes: usize,
-) -> Result<Matches, Refusal> {
+fn find_up_to_pending(backend: &dyn Backend, search: &Search, max_bytes: usize) -> Result<Matches, Refusal> {
     let (next, receipts) = backend.pending_block()?;
     let tip = Reference::Block(BlockReference::Height(Height(next.height().0.saturating_sub(1))));
     let is_alone =
@@ -84,8 +80,8 @@ fn find_up_to_pending<B: Backend>(
     Ok(matches)
 }
 
-fn search_range<B: Backend>(
-    backend: &B,
+fn search_range(
+    backend: &dyn Backend,
     search: &Search,
     from: Height,
     to: Height,
@@ -186,7 +182,7 @@ fn too_many_results() -> String {
 
 /// Fails if a range begins below the lowest block that this node has. `earliest` asks for the whole chain, so
 /// without this check a search would silently omit the missing blocks.
-pub(super) fn require_unpruned<B: Backend>(backend: &B, from: Reference) -> Result<(), Refusal> {
+pub(super) fn require_unpruned(backend: &dyn Backend, from: Reference) -> Result<(), Refusal> {
     let first = match from {
         Reference::Earliest => Height(0),
         Reference::Block(BlockReference::Height(height)) => height,
@@ -198,8 +194,8 @@ pub(super) fn require_unpruned<B: Backend>(backend: &B, from: Reference) -> Resu
 
 /// Returns the first and last height of a block range, or an error if the range is reversed or if it begins
 /// below the blocks that this node has.
-pub(super) fn resolve_range<B: Backend>(
-    backend: &B,
+pub(super) fn resolve_range(
+    backend: &dyn Backend,
     from: Reference,
     to: Reference,
 ) -> Result<(Height, Height), Refusal> {
@@ -218,7 +214,7 @@ pub(super) fn resolve_range<B: Backend>(
     Ok((from, to))
 }
 
-fn height_of<B: Backend>(backend: &B, reference: BlockReference) -> Result<Height, Refusal> {
+fn height_of(backend: &dyn Backend, reference: BlockReference) -> Result<Height, Refusal> {
     match reference {
         BlockReference::Height(height) => Ok(height),
         BlockReference::Genesis => Ok(Height(0)),

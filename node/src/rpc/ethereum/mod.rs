@@ -53,13 +53,14 @@ use jsonrpsee::server::RpcModule;
 use jsonrpsee::types::ErrorObjectOwned;
 use synod_api::types::{ErrorCode, Refusal};
 
-use super::backend::Backend;
 use super::context::Context;
 use super::limits::RpcLimits;
 use super::methods::Method;
 use super::{failed_calls, log_cache};
+pub(super) use creator::CreatorTracer;
 use events::RecentEvents;
 use filters::Filters;
+pub(super) use parity::FlatTracer;
 pub use request::Unsigned;
 pub(super) use signing::TestAccounts;
 pub use signing::{WELL_KNOWN_KEYS, hardhat_keys};
@@ -142,7 +143,7 @@ pub fn methods() -> impl Iterator<Item = &'static Method> {
     table::CALLS.iter().chain([&table::SUBSCRIBE, &table::UNSUBSCRIBE])
 }
 
-pub(super) fn register<B: Backend>(module: &mut RpcModule<Context<B>>) -> Result<(), RegisterMethodError> {
+pub(super) fn register(module: &mut RpcModule<Context>) -> Result<(), RegisterMethodError> {
     table::register_calls(module)?;
     subscribe::register(module)
 }

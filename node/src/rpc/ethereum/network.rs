@@ -6,14 +6,13 @@ use serde::Serialize;
 use synod_api::types::StatusView;
 use synod_types::Height;
 
-use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call, json};
 
-pub(super) async fn chain_id<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn chain_id(call: Call<'_>) -> Answer {
     Ok(json(&U64::from(call.into_context()?.backend.chain().id)))
 }
 
-pub(super) async fn network_id<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn network_id(call: Call<'_>) -> Answer {
     Ok(json(&call.into_context()?.backend.chain().id.to_string()))
 }
 
@@ -36,22 +35,22 @@ impl Progress {
 }
 
 /// Handles `eth_syncing`, which returns the sync progress, or `false` if the node is up to date.
-pub(super) async fn syncing<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn syncing(call: Call<'_>) -> Answer {
     let backend = &call.into_context()?.backend;
     let Some(highest) = backend.lags_behind() else { return Ok(json(&false)) };
     Ok(json(&Progress::towards(highest, &backend.status())))
 }
 
-pub(super) async fn listening<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn listening(call: Call<'_>) -> Answer {
     call.into_context()?;
     Ok(json(&true))
 }
 
-pub(super) async fn peer_count<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn peer_count(call: Call<'_>) -> Answer {
     Ok(json(&U64::from(call.into_context()?.backend.peers().len())))
 }
 
-pub(super) async fn client_version<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn client_version(call: Call<'_>) -> Answer {
     Ok(json(&client_name(&call.into_context()?.backend.status())))
 }
 
@@ -61,7 +60,7 @@ pub(in crate::rpc) fn client_name(status: &StatusView) -> String {
     format!("synod/{}", status.full_version())
 }
 
-pub(super) async fn keccak<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn keccak(mut call: Call<'_>) -> Answer {
     let bytes = call.arguments.bytes()?;
     call.into_context()?;
     Ok(json(&hex::encode_prefixed(keccak256(bytes))))

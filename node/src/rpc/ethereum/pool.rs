@@ -52,7 +52,7 @@ impl<T> Sorted<Table<Table<T>>> {
     }
 }
 
-pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn status(call: Call<'_>) -> Answer {
     call.look_up(|backend| {
         let Pending { all, unbroken, .. } = backend.pending(None, 0)?;
         Ok(Sorted { pending: U64::from(unbroken), queued: U64::from(all.saturating_sub(unbroken)) })
@@ -60,12 +60,12 @@ pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
     .await
 }
 
-pub(super) async fn content<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn content(call: Call<'_>) -> Answer {
     let style = Style::of(call.backend());
     call.read(move |backend| Ok(Sorted::new(&list(backend, None)?, |verified| style.pending(verified)))).await
 }
 
-pub(super) async fn content_from<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn content_from(mut call: Call<'_>) -> Answer {
     let sender: Address = call.arguments.required()?;
     let style = Style::of(call.backend());
     call.read(move |backend| {
@@ -74,7 +74,7 @@ pub(super) async fn content_from<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
-pub(super) async fn inspect<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn inspect(call: Call<'_>) -> Answer {
     call.read(|backend| Ok(Sorted::new(&list(backend, None)?, summary))).await
 }
 
@@ -86,10 +86,7 @@ pub fn summary(verified: &VerifiedTransaction) -> String {
 }
 
 /// Lists the transactions of `sender`, or of all senders, if they fit into a response.
-fn list<B: Backend>(
-    backend: &B,
-    sender: Option<Address>,
-) -> Result<Vec<(VerifiedTransaction, bool)>, Refusal> {
+fn list(backend: &dyn Backend, sender: Option<Address>) -> Result<Vec<(VerifiedTransaction, bool)>, Refusal> {
     let found = backend.pending(sender, MOST)?;
     let bytes: usize = found.listed.iter().map(|(verified, _)| verified.transaction().encoded_length()).sum();
     if found.all > MOST || bytes > MOST_BYTES {

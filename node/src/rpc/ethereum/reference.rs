@@ -34,7 +34,7 @@ pub(super) enum Reference {
 
 impl Reference {
     /// Resolves the reference to a block of the chain. Returns `None` for the pending block.
-    pub(super) fn resolve_unless_pending(self, backend: &impl Backend) -> Option<BlockReference> {
+    pub(super) fn resolve_unless_pending(self, backend: &dyn Backend) -> Option<BlockReference> {
         match self {
             Self::Block(block) => Some(block),
             Self::Earliest => Some(BlockReference::Height(backend.heights().0)),
@@ -43,7 +43,7 @@ impl Reference {
     }
 
     /// Resolves the reference to a block of the chain, treating `pending` as `latest`.
-    pub(super) fn resolve_pending_as_latest(self, backend: &impl Backend) -> BlockReference {
+    pub(super) fn resolve_pending_as_latest(self, backend: &dyn Backend) -> BlockReference {
         self.resolve_unless_pending(backend).unwrap_or(BlockReference::Latest)
     }
 }

@@ -177,7 +177,7 @@ impl Unsigned {
         self,
         at: Reference,
         overrides: Option<Overrides>,
-        backend: &impl Backend,
+        backend: &dyn Backend,
     ) -> Result<Simulation, Refusal> {
         self.check_chain(backend.chain().id)?;
         Ok(Simulation {

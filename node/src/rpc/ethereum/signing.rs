@@ -95,14 +95,14 @@ impl TestAccounts {
     }
 }
 
-pub(super) async fn accounts<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn accounts(call: Call<'_>) -> Answer {
     let accounts = call.into_context()?.test_accounts.iter().flat_map(TestAccounts::all);
     Ok(json(&accounts.map(|account| account.key.address()).collect::<Vec<_>>()))
 }
 
 /// Handles `eth_sendTransaction`. In a network with a committee it waits for inclusion, because scripts read
 /// the state immediately afterwards.
-pub(super) async fn send_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn send_transaction(mut call: Call<'_>) -> Answer {
     let request: Unsigned = call.arguments.required()?;
     let steps = call.into_steps()?;
     let watched = steps.context.failed_calls.is_recording().then(|| request.clone());
@@ -112,31 +112,24 @@ pub(super) async fn send_transaction<B: Backend>(mut call: Call<'_, B>) -> Answe
         let _ = record_failure(&steps, request, refusal.clone()).await;
     }
     let id = sent?;
-    if steps.context.backend.validators().is_ok() {
+    if steps.context.backend.has_committee() {
         // The transaction was accepted, so return its hash even if the wait for the receipt fails.
         let _late = wait_for_receipt(&steps, id, WAIT).await;
     }
     Ok(json(&id))
 }
 
-async fn record_failure<B: Backend>(
-    steps: &Steps<'_, B>,
-    request: Unsigned,
-    refusal: Refusal,
-) -> Result<(), Refusal> {
+async fn record_failure(steps: &Steps<'_>, request: Unsigned, refusal: Refusal) -> Result<(), Refusal> {
     let simulation = request.into_simulation(None, None)?;
     let failed_calls = Arc::clone(&steps.context.failed_calls);
-    let record = move |backend: &B| {
+    let record = move |backend: &dyn Backend| {
         failed_calls.record("eth_sendTransaction", backend, &simulation, &refusal);
         Ok(())
     };
     steps.run_on(Lane::Executions, record).await
 }
 
-async fn sign_and_submit<B: Backend>(
-    steps: &Steps<'_, B>,
-    request: Unsigned,
-) -> Result<TransactionId, Refusal> {
+async fn sign_and_submit(steps: &Steps<'_>, request: Unsigned) -> Result<TransactionId, Refusal> {
     let account = find_test_account(steps.context, request.sender())?;
     let _sending = account.sending.lock().await;
     let key = account.key.clone();
@@ -152,7 +145,7 @@ fn heap_bytes(transaction: &EthereumRequest) -> usize {
 }
 
 /// Handles `eth_signTransaction`, which returns the encoded signed transaction.
-pub(super) async fn sign_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn sign_transaction(mut call: Call<'_>) -> Answer {
     let request: Unsigned = call.arguments.required()?;
     let steps = call.into_steps()?;
     let key = &find_test_account(steps.context, request.sender())?.key;
@@ -160,8 +153,8 @@ pub(super) async fn sign_transaction<B: Backend>(mut call: Call<'_, B>) -> Answe
 }
 
 /// Fills in the nonce, the prices and the gas limit where they are missing.
-async fn fill_missing_fields<B: Backend>(
-    steps: &Steps<'_, B>,
+async fn fill_missing_fields(
+    steps: &Steps<'_>,
     request: Unsigned,
     sender: Address,
 ) -> Result<EthereumRequest, Refusal> {
@@ -183,7 +176,7 @@ async fn fill_missing_fields<B: Backend>(
 
 /// Returns the gas estimate plus 20 %, because the state may change before the transaction runs. A plain
 /// transfer gets no margin.
-fn estimate_gas_with_margin<B: Backend>(backend: &B, simulation: &Simulation) -> Result<Gas, Refusal> {
+fn estimate_gas_with_margin(backend: &dyn Backend, simulation: &Simulation) -> Result<Gas, Refusal> {
     let needed = estimate(backend, simulation)?;
     if needed == synod_vm::gas::TRANSACTION {
         return Ok(Gas(needed));
@@ -193,7 +186,7 @@ fn estimate_gas_with_margin<B: Backend>(backend: &B, simulation: &Simulation) ->
 }
 
 /// Signs a message with EIP-191's prefix.
-pub(super) async fn sign<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn sign(mut call: Call<'_>) -> Answer {
     let address = call.arguments.required()?;
     let message = call.arguments.bytes()?;
     Ok(json(&signature(
@@ -204,7 +197,7 @@ pub(super) async fn sign<B: Backend>(mut call: Call<'_, B>) -> Answer {
 
 /// Handles `personal_sign`, which is `eth_sign` with the parameters swapped. As in wallets, a message that is
 /// not hex is signed as text.
-pub(super) async fn personal_sign<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn personal_sign(mut call: Call<'_>) -> Answer {
     let message: String = call.arguments.required()?;
     let address = call.arguments.required()?;
     call.arguments.optional::<IgnoredAny>()?;
@@ -213,7 +206,7 @@ pub(super) async fn personal_sign<B: Backend>(mut call: Call<'_, B>) -> Answer {
     Ok(json(&signature(&find_test_account(call.into_context()?, Some(address))?.key, &hash)))
 }
 
-pub(super) async fn sign_typed_data<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn sign_typed_data(mut call: Call<'_>) -> Answer {
     let address = call.arguments.required()?;
     let data: Box<RawValue> = call.arguments.required()?;
     let steps = call.into_steps()?;
@@ -229,7 +222,7 @@ fn signature(key: &EthereumKey, hash: &B256) -> Bytes {
     [&r[..], &s[..], &[27 + u8::from(is_odd)]].concat().into()
 }
 
-fn find_test_account<B>(context: &Context<B>, address: Option<Address>) -> Result<&TestAccount, Refusal> {
+fn find_test_account(context: &Context, address: Option<Address>) -> Result<&TestAccount, Refusal> {
     let elsewhere = "sign in MetaMask, with cast --private-key, or with hardhat's `accounts`; then eth_sendRawTransaction";
     let Some(accounts) = &context.test_accounts else {
         let sentence = "this node holds no keys: it takes transactions that a wallet signed";

@@ -17,7 +17,6 @@ use super::reference::Reference;
 use super::request::Unsigned;
 use super::transaction::{Inclusion, TransactionAnswer};
 use super::with_geth_state_wording;
-use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call};
 
 /// The error code that the `eth_simulateV1` specification assigns to a call that halted.
@@ -66,7 +65,7 @@ struct CallFailure {
     data: Option<Bytes>,
 }
 
-pub(super) async fn simulate<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn simulate(mut call: Call<'_>) -> Answer {
     let request: Request = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
     if request.block_state_calls.is_empty() {

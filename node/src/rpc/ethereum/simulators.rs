@@ -8,7 +8,6 @@ use serde::Serialize;
 use synod_api::types::{ErrorCode, Refusal};
 
 use super::network::client_name;
-use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call, json};
 
 /// Returns the error for an unknown RPC method, in geth's wording so that Ethereum tools recognise it.
@@ -55,7 +54,7 @@ struct Metadata {
 
 /// Handles `hardhat_metadata`, which Hardhat Ignition calls on chain 31337 to check that the chain is still
 /// the one that it deployed to.
-pub(super) async fn metadata<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn metadata(call: Call<'_>) -> Answer {
     let status = call.into_context()?.backend.status();
     if !status.testnet {
         return Err(no_method("hardhat_metadata"));

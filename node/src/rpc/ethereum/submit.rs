@@ -23,14 +23,14 @@ use crate::rpc::submissions::Preparation;
 pub(super) const USUAL_WAIT: Duration = Duration::from_secs(20);
 pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
-pub(super) async fn raw_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn raw_transaction(mut call: Call<'_>) -> Answer {
     let raw = call.arguments.bytes()?;
     let steps = call.into_steps()?;
     Ok(json(&submit_raw(&steps, raw).await?))
 }
 
 /// Handles `eth_sendRawTransactionSync` (EIP-7966), which submits a transaction and waits for its receipt.
-pub(super) async fn raw_transaction_sync<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn raw_transaction_sync(mut call: Call<'_>) -> Answer {
     let raw = call.arguments.bytes()?;
     let millis = call.arguments.optional::<U64>()?.filter(|millis| !millis.is_zero());
     let wait = millis.map_or(USUAL_WAIT, |millis| Duration::from_millis(millis.to())).min(LONGEST_WAIT);
@@ -54,7 +54,7 @@ pub(super) async fn raw_transaction_sync<B: Backend>(mut call: Call<'_, B>) -> A
     })
 }
 
-async fn submit_raw<B: Backend>(steps: &Steps<'_, B>, raw: Vec<u8>) -> Result<TransactionId, Refusal> {
+async fn submit_raw(steps: &Steps<'_>, raw: Vec<u8>) -> Result<TransactionId, Refusal> {
     check_size(&raw)?;
     submit(steps, raw.len(), move || decode_raw_transaction(raw.into())).await
 }
@@ -78,8 +78,8 @@ fn check_size(raw: &[u8]) -> Result<(), Refusal> {
 
 /// Runs `build` on the recovery pool, and submits its transaction of about `bytes` bytes to the mempool. Fails
 /// with "nonce too low" if the transaction is already in a block.
-pub(super) async fn submit<B: Backend>(
-    steps: &Steps<'_, B>,
+pub(super) async fn submit(
+    steps: &Steps<'_>,
     bytes: usize,
     build: impl FnOnce() -> Result<EthereumTransaction, Refusal> + Send + 'static,
 ) -> Result<TransactionId, Refusal> {
@@ -103,7 +103,7 @@ pub(super) async fn submit<B: Backend>(
 }
 
 /// Rejects the invalid fields for which Ethereum tools expect a specific error message.
-fn check_fields<B: Backend>(backend: &B, signed: &EthereumTransaction) -> Result<(), Refusal> {
+fn check_fields(backend: &dyn Backend, signed: &EthereumTransaction) -> Result<(), Refusal> {
     let request = signed.request();
     if !request.authorizations.is_empty() && !backend.chain().takes_authorizations {
         return Err(decoding_error(EthereumError::SetCode));
@@ -120,8 +120,8 @@ fn check_fields<B: Backend>(backend: &B, signed: &EthereumTransaction) -> Result
 /// Waits until the transaction is in a block, and returns its receipt, or `None` on timeout or shutdown.
 ///
 /// The receipt is returned only once its block is durable. A failed lookup is retried at the next block.
-pub(super) async fn wait_for_receipt<B: Backend>(
-    steps: &Steps<'_, B>,
+pub(super) async fn wait_for_receipt(
+    steps: &Steps<'_>,
     id: TransactionId,
     wait: Duration,
 ) -> Option<ReceiptAnswer> {
@@ -152,12 +152,12 @@ pub(super) fn decoding_error(error: EthereumError) -> Refusal {
 }
 
 /// Rejects `eth_blobBaseFee`, because the chain does not support blob transactions.
-pub(super) async fn reject_blob_base_fee<B: Backend>(_: Call<'_, B>) -> Answer {
+pub(super) async fn reject_blob_base_fee(_: Call<'_>) -> Answer {
     Err(Refusal::new(ErrorCode::Unavailable, "this chain keeps no blobs (EIP-4844), so they have no price"))
 }
 
 /// Rejects `eth_getProof`, because the state is not stored in a Merkle-Patricia trie.
-pub(super) async fn reject_get_proof<B: Backend>(_: Call<'_, B>) -> Answer {
+pub(super) async fn reject_get_proof(_: Call<'_>) -> Answer {
     let sentence = "this ledger's state tree has another form than Ethereum's, so there is no eth_getProof";
     Err(Refusal::new(ErrorCode::Unavailable, sentence).hint("synod_proof proves a balance"))
 }

@@ -71,15 +71,15 @@ enum Subscription {
     Arrivals(broadcast::Receiver<TransactionId>, bool),
 }
 
-pub(super) fn register<B: Backend>(module: &mut RpcModule<Context<B>>) -> Result<(), RegisterMethodError> {
+pub(super) fn register(module: &mut RpcModule<Context>) -> Result<(), RegisterMethodError> {
     module.register_subscription(SUBSCRIBE.name, "eth_subscription", UNSUBSCRIBE.name, serve)?;
     Ok(())
 }
 
-async fn serve<B: Backend>(
+async fn serve(
     params: Params<'static>,
     pending: PendingSubscriptionSink,
-    context: Arc<Context<B>>,
+    context: Arc<Context>,
     extensions: Extensions,
 ) {
     let opened = parse_subscription(params, &context);
@@ -95,7 +95,7 @@ async fn serve<B: Backend>(
     let ended = match subscription {
         Subscription::Chain(cursor, filter) => {
             let progress = Mutex::new(LogProgress { unfinished: None, visited_branches });
-            let steps = move |backend: &B, after| {
+            let steps = move |backend: &dyn Backend, after| {
                 let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
                 next_block_notifications(backend, &followers, after, filter.as_ref(), &mut progress)
             };
@@ -112,10 +112,7 @@ async fn serve<B: Backend>(
 
 /// Parses the subscription's parameters and frees their text, which may be large and would otherwise live as
 /// long as the subscription.
-fn parse_subscription<B: Backend>(
-    params: Params<'static>,
-    context: &Context<B>,
-) -> Result<Subscription, Refusal> {
+fn parse_subscription(params: Params<'static>, context: &Context) -> Result<Subscription, Refusal> {
     let mut arguments = Arguments::parse(&params, SUBSCRIBE.parameters)?;
     let topic: Topic = arguments.required()?;
     let detail: Option<Detail> = arguments.optional()?;
@@ -137,8 +134,8 @@ fn parse_subscription<B: Backend>(
 }
 
 /// Returns the notifications for the next block that joins or leaves the chain, together with the new cursor.
-fn next_block_notifications<B: Backend>(
-    backend: &B,
+fn next_block_notifications(
+    backend: &dyn Backend,
     followers: &Followers,
     after: Cursor,
     filter: Option<&LogsFilter>,
@@ -179,8 +176,8 @@ fn next_block_notifications<B: Backend>(
 }
 
 /// Sends transactions as they enter the mempool, until the subscriber disconnects or an error occurs.
-async fn stream_pending_transactions<B: Backend>(
-    subscriber: &Subscriber<B>,
+async fn stream_pending_transactions(
+    subscriber: &Subscriber,
     mut arrivals: broadcast::Receiver<TransactionId>,
     whole: bool,
 ) -> Result<(), Refusal> {

@@ -8,7 +8,6 @@ use super::{
     simulators, submit,
 };
 use crate::rpc::arguments::Parameter;
-use crate::rpc::backend::Backend;
 use crate::rpc::context::Context;
 use crate::rpc::methods::{Method, methods};
 

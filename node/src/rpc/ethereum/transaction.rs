@@ -49,7 +49,7 @@ impl Style {
         TransactionAnswer::new(verified.transaction(), verified.id(), None, self)
     }
 
-    pub(super) fn of(backend: &impl Backend) -> Self {
+    pub(super) fn of(backend: &dyn Backend) -> Self {
         Self { chain: backend.chain(), native_as_type_2: backend.shows_native_as_type_2() }
     }
 

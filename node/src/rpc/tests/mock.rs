@@ -23,11 +23,12 @@ use synod_vm::Execution;
 use synod_vm::tracer::Tracer;
 use tokio::sync::{broadcast, watch};
 
-use crate::rpc::backend::lowest_stored_height;
-use crate::rpc::changes::{BlockTree, steps};
-use crate::rpc::{
-    Backend, Boundary, ChangesQuery, Pending, PendingAccount, Simulation, TemplateBase, Tips, Traced,
+use crate::rpc::backend::{
+    AccountApi, Backend, BlockApi, Boundary, ChangesQuery, CommitteeApi, ContractApi, EventApi, HistoryApi,
+    MiningApi, Pending, PendingAccount, PendingApi, ResponseFuture, Simulation, StatusApi, TemplateBase,
+    TestNetworkApi, Tips, TraceApi, TraceWith, Traced, TransactionApi, lowest_stored_height,
 };
+use crate::rpc::changes::{BlockTree, steps};
 use crate::test_controls::{self, Operation};
 
 /// How deep a block of the mock is when it is settled.
@@ -205,6 +206,44 @@ fn not_found(what: &str) -> Refusal {
 }
 
 impl Backend for Mock {
+    fn genesis(&self) -> serde_json::Value {
+        json!({ "chain_id": CHAIN.id })
+    }
+
+    fn genesis_bytes(&self) -> u64 {
+        0
+    }
+
+    fn chain(&self) -> synod_types::transaction::Chain {
+        CHAIN
+    }
+
+    fn fees(&self) -> FeesView {
+        FeesView {
+            base_fee: 1,
+            next_base_fee: 2,
+            suggested_tip: 3,
+            gas_target_per_second: 4,
+            fork: Default::default(),
+            transaction_gas: None,
+            height: Height(0),
+        }
+    }
+
+    fn shows_native_as_type_2(&self) -> bool {
+        false
+    }
+
+    fn catalogue(&self) -> Arc<Catalogue> {
+        Arc::default()
+    }
+
+    fn catalogue_status(&self) -> CatalogueStatus {
+        CatalogueStatus::default()
+    }
+}
+
+impl StatusApi for Mock {
     fn status(&self) -> StatusView {
         let tips = *self.tips.borrow();
         let pool = self.pool.lock().unwrap();
@@ -248,83 +287,27 @@ impl Backend for Mock {
         }
     }
 
-    fn genesis(&self) -> serde_json::Value {
-        json!({ "chain_id": CHAIN.id })
-    }
-
-    fn fees(&self) -> FeesView {
-        FeesView {
-            base_fee: 1,
-            next_base_fee: 2,
-            suggested_tip: 3,
-            gas_target_per_second: 4,
-            fork: Default::default(),
-            transaction_gas: None,
-            height: Height(0),
-        }
+    fn lags_behind(&self) -> Option<Height> {
+        self.status().syncing.map(|syncing| syncing.target_height)
     }
 
     fn peers(&self) -> Vec<PeerView> {
         Vec::new()
     }
+}
 
+impl BlockApi for Mock {
     fn tips(&self) -> watch::Receiver<Tips> {
         self.tips.subscribe()
     }
 
-    fn template_base(&self) -> watch::Receiver<Option<TemplateBase>> {
-        self.base.subscribe()
+    fn heights(&self) -> (Height, Height) {
+        let status = self.status();
+        (lowest_stored_height(status.base_height), status.head.height)
     }
 
-    fn chain(&self) -> synod_types::transaction::Chain {
-        CHAIN
-    }
-
-    fn arrivals(&self) -> broadcast::Receiver<TransactionId> {
-        self.arrivals.subscribe()
-    }
-
-    fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, Refusal> {
-        if at.is_some_and(|at| at != BlockReference::Latest) {
-            return Err(Refusal::new(ErrorCode::Pruned, "pruned"));
-        }
-        let head = self.tips.borrow().head;
-        Ok(AccountView {
-            address,
-            nonce: 0,
-            balance: U256::MAX,
-            immature: U256::ZERO,
-            pending_nonce: self.pool.lock().unwrap().next_nonce(address).unwrap_or(0),
-            pending_out: U256::ZERO,
-            pending_in: U256::ZERO,
-            code_hash: None,
-            height: head.height,
-            block_hash: head.hash,
-        })
-    }
-
-    fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, Refusal> {
-        let pool = self.pool.lock().unwrap();
-        let found = pool.find(id).map(|entry| entry.transaction.clone());
-        let status = if found.is_some() { TransactionStatus::Pending } else { TransactionStatus::Unknown };
-        Ok(TransactionStatusView {
-            block_time: None,
-            id,
-            status,
-            transaction: found.map(|verified| {
-                TransactionView::new(verified.transaction(), verified.id(), verified.sender())
-            }),
-            receipt: None,
-            block_hash: None,
-            height: None,
-            index: None,
-            depth: None,
-            work_on_top: None,
-            settled: false,
-            reason: pool.waiting(id, pool.base_fee()).map(|waiting| waiting.to_string()),
-            replaced_by: pool.replaced_by(id),
-            tip_height: self.tips.borrow().head.height,
-        })
+    fn blocks_in_memory(&self, _: RangeInclusive<u64>) -> Option<Vec<Arc<Executed>>> {
+        None
     }
 
     fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, Refusal> {
@@ -389,6 +372,74 @@ impl Backend for Mock {
         Ok((from.0..length).take(count as usize).map(|height| [height as u8; HEADER_LENGTH]).collect())
     }
 
+    fn active_blocks(&self, _: u32, _: Option<Height>) -> Result<ActiveBlocks, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot search its blocks at the moment"))
+    }
+}
+
+impl EventApi for Mock {
+    fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal> {
+        let chain = self.chain();
+        let tips = chain.tips();
+        let end = if query.boundary == Boundary::Settled { tips.settled } else { tips.head };
+        let steps = steps(&*chain, query.after, end.height, query.limit)?;
+        let event = |step: crate::rpc::changes::Step| {
+            let (block, transactions) = chain.blocks[&step.block].clone();
+            Event {
+                kind: if step.joins { EventKind::Block } else { EventKind::Reverted },
+                cursor: step.cursor,
+                block,
+                transactions: query.transactions.then_some(transactions),
+                logs: query.logs.is_some().then(Vec::new),
+                truncated: false,
+            }
+        };
+        Ok(steps.into_iter().map(event).collect())
+    }
+
+    fn changes_via_abandoned(&self, query: ChangesQuery, _: &mut u64) -> Result<Vec<Event>, Refusal> {
+        self.changes(query)
+    }
+
+    fn abandoned_branches(&self) -> u64 {
+        0
+    }
+
+    fn reverted_logs(&self, _: BlockHash) -> Option<Arc<[FoundLog]>> {
+        None
+    }
+
+    fn recent(&self) -> RecentView {
+        RecentView::default()
+    }
+}
+
+impl AccountApi for Mock {
+    fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, Refusal> {
+        if at.is_some_and(|at| at != BlockReference::Latest) {
+            return Err(Refusal::new(ErrorCode::Pruned, "pruned"));
+        }
+        let head = self.tips.borrow().head;
+        Ok(AccountView {
+            address,
+            nonce: 0,
+            balance: U256::MAX,
+            immature: U256::ZERO,
+            pending_nonce: self.pool.lock().unwrap().next_nonce(address).unwrap_or(0),
+            pending_out: U256::ZERO,
+            pending_in: U256::ZERO,
+            code_hash: None,
+            height: head.height,
+            block_hash: head.hash,
+        })
+    }
+
+    fn proof(&self, _: Address, _: bool) -> Result<ProofView, Refusal> {
+        panic!("a fault of the backend, at /secret/path");
+    }
+}
+
+impl HistoryApi for Mock {
     fn history(
         &self,
         _: Address,
@@ -401,8 +452,51 @@ impl Backend for Mock {
         Ok(HistoryPage { items: Vec::new(), next_cursor, height: Height(0), base_height: Height(0) })
     }
 
-    fn proof(&self, _: Address) -> Result<ProofView, Refusal> {
-        panic!("a fault of the backend, at /secret/path");
+    fn nonce_uses(&self, _: Address, _: &[u64], _: Option<&str>) -> Result<NonceUsesPage, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot search its blocks at the moment"))
+    }
+}
+
+impl TransactionApi for Mock {
+    fn submit(self: Arc<Self>, transaction: Transaction) -> ResponseFuture<'static, SubmitView> {
+        Box::pin(async move {
+            self.submitted.lock().unwrap().push((transaction.body().nonce, std::thread::current().id()));
+            let response = self.insert(transaction);
+            self.holds_responses.subscribe().wait_for(|holds| !holds).await.unwrap();
+            response
+        })
+    }
+
+    fn arrivals(&self) -> broadcast::Receiver<TransactionId> {
+        self.arrivals.subscribe()
+    }
+
+    fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, Refusal> {
+        let pool = self.pool.lock().unwrap();
+        let found = pool.find(id).map(|entry| entry.transaction.clone());
+        let status = if found.is_some() { TransactionStatus::Pending } else { TransactionStatus::Unknown };
+        Ok(TransactionStatusView {
+            block_time: None,
+            id,
+            status,
+            transaction: found.map(|verified| {
+                TransactionView::new(verified.transaction(), verified.id(), verified.sender())
+            }),
+            receipt: None,
+            block_hash: None,
+            height: None,
+            index: None,
+            depth: None,
+            work_on_top: None,
+            settled: false,
+            reason: pool.waiting(id, pool.base_fee()).map(|waiting| waiting.to_string()),
+            replaced_by: pool.replaced_by(id),
+            tip_height: self.tips.borrow().head.height,
+        })
+    }
+
+    fn is_imminent(&self, _: TransactionId) -> bool {
+        false
     }
 
     fn pool(&self, sender: Option<Address>) -> Result<PoolView, Refusal> {
@@ -441,7 +535,41 @@ impl Backend for Mock {
             wanted.take(limit).map(|entry| (entry.transaction.clone(), entry.transaction.body().nonce == 0));
         Ok(Pending { all: pool.len(), unbroken: pool.unbroken(), listed: listed.collect() })
     }
+}
 
+impl PendingApi for Mock {
+    fn pending_block(&self) -> Result<(Block, Vec<Receipt>), Refusal> {
+        let head = self.block_head(BlockReference::Latest)?;
+        let parent = head.hash();
+        let time = self.status().clock.max(head.time());
+        let commitment = Commitment {
+            height: Height(head.height().0.saturating_add(1)),
+            logs_bloom: Default::default(),
+            gas_used: Default::default(),
+            base_fee: self.fees().next_base_fee,
+            ..head.commitment
+        };
+        let header =
+            Header { parent, time: u32::try_from(time.seconds()).unwrap_or(u32::MAX), ..head.header };
+        Ok((Block { header, commitment, transactions: Vec::new() }, Vec::new()))
+    }
+
+    fn pending_account(&self, address: Address, slot: B256) -> Result<PendingAccount, Refusal> {
+        let account = self.account(address, None)?;
+        Ok(PendingAccount {
+            nonce: account.pending_nonce,
+            balance: account.balance,
+            code: self.code(address, None)?.code,
+            slot: self.storage(address, slot, None)?.value,
+        })
+    }
+
+    fn pending_nonce(&self, address: Address) -> Option<u64> {
+        Some(self.account(address, None).ok()?.pending_nonce)
+    }
+}
+
+impl ContractApi for Mock {
     fn call(&self, simulation: &Simulation) -> Result<CallView, Refusal> {
         self.wait();
         let head = self.tips.borrow().head;
@@ -476,12 +604,12 @@ impl Backend for Mock {
         })
     }
 
-    fn watch<T: Tracer>(&self, _: &Traced, _: T) -> Result<(Execution, T), Refusal> {
-        Err(not_found("transaction"))
+    fn estimate_ceiling(&self, simulation: &Simulation) -> u64 {
+        simulation.call.gas_limit.unwrap_or_default()
     }
 
-    fn trace(&self, _: TransactionId) -> Result<TraceView, Refusal> {
-        Err(not_found("transaction"))
+    fn simulate(&self, _: &Plan, _: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, Refusal> {
+        Err(Refusal::new(ErrorCode::NotReady, "this node cannot run calls now"))
     }
 
     fn logs(&self, _: LogsRequest) -> Result<LogsPage, Refusal> {
@@ -504,47 +632,108 @@ impl Backend for Mock {
         let head = self.tips.borrow().head;
         Ok(StorageView { address, slot, value: B256::ZERO, height: head.height, block_hash: head.hash })
     }
+}
 
-    fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal> {
-        let chain = self.chain();
-        let tips = chain.tips();
-        let end = if query.boundary == Boundary::Settled { tips.settled } else { tips.head };
-        let steps = steps(&*chain, query.after, end.height, query.limit)?;
-        let event = |step: crate::rpc::changes::Step| {
-            let (block, transactions) = chain.blocks[&step.block].clone();
-            Event {
-                kind: if step.joins { EventKind::Block } else { EventKind::Reverted },
-                cursor: step.cursor,
-                block,
-                transactions: query.transactions.then_some(transactions),
-                logs: query.logs.is_some().then(Vec::new),
-                truncated: false,
-            }
-        };
-        Ok(steps.into_iter().map(event).collect())
+impl TraceApi for Mock {
+    fn trace(&self, _: TransactionId) -> Result<TraceView, Refusal> {
+        Err(not_found("transaction"))
+    }
+}
+
+impl<T: Tracer> TraceWith<T> for Mock {
+    fn execute_with_tracer(&self, _: &Traced, _: T) -> Result<(Execution, T), Refusal> {
+        Err(not_found("transaction"))
     }
 
-    fn genesis_bytes(&self) -> u64 {
-        0
+    fn execute_block_with_tracer(
+        &self,
+        _: &Block,
+        _: &dyn Fn() -> T,
+        _: &mut dyn FnMut(TransactionId, Execution, T) -> bool,
+    ) -> Result<(), Refusal> {
+        Ok(())
+    }
+}
+
+impl CommitteeApi for Mock {
+    fn has_committee(&self) -> bool {
+        false
     }
 
     fn validators(&self) -> Result<CommitteeView, Refusal> {
         Err(Refusal::no_committee())
     }
 
-    fn heights(&self) -> (Height, Height) {
-        let status = self.status();
-        (lowest_stored_height(status.base_height), status.head.height)
+    fn certificate(&self, _: Option<BlockReference>) -> Result<CertificateView, Refusal> {
+        Err(Refusal::no_committee())
     }
 
-    fn blocks_in_memory(&self, _: RangeInclusive<u64>) -> Option<Vec<Arc<Executed>>> {
+    fn covering_certificate(&self, _: Height) -> Option<Bytes> {
         None
     }
 
-    fn lags_behind(&self) -> Option<Height> {
-        self.status().syncing.map(|syncing| syncing.target_height)
+    fn epoch_ends(&self, _: std::ops::Range<Epoch>) -> Result<Vec<Bytes>, Refusal> {
+        Err(Refusal::no_committee())
     }
 
+    fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal> {
+        Err(Refusal::no_committee())
+    }
+
+    fn read_index(&self) -> ResponseFuture<'_, ReadIndexView> {
+        Box::pin(async { Err(Refusal::no_committee()) })
+    }
+
+    fn readiness(&self) -> ResponseFuture<'_, ReadinessView> {
+        Box::pin(async { Err(Refusal::no_committee()) })
+    }
+
+    fn rules(&self, _: Option<Address>, _: Option<BlockReference>) -> Result<RulesView, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot read the chain rules at the moment"))
+    }
+}
+
+impl MiningApi for Mock {
+    fn template_base(&self) -> watch::Receiver<Option<TemplateBase>> {
+        self.base.subscribe()
+    }
+
+    fn template(&self, reward_to: Address, wait: Option<String>) -> ResponseFuture<'_, TemplateView> {
+        Box::pin(async move {
+            let mut tips = self.tips.subscribe();
+            while wait.as_deref() == Some(tips.borrow().head.hash.to_string().as_str()) {
+                tips.changed().await.map_err(|_| Refusal::internal())?;
+            }
+            let head = tips.borrow().head;
+            Ok(TemplateView {
+                template_id: head.hash.to_string(),
+                height: head.height,
+                parent: head.hash,
+                bits: 0,
+                target: B256::ZERO,
+                commitment: vec![0; 8].into(),
+                header: vec![0; 80].into(),
+                min_time: 0,
+                max_time: 1,
+                expires_at: 0,
+                transactions: 0,
+                pays: U256::ZERO,
+                reward_to,
+            })
+        })
+    }
+
+    fn solve(&self, template_id: String, _: u64, _: u32, _: u32) -> ResponseFuture<'_, SolveView> {
+        Box::pin(async move {
+            let head = self.tips.borrow().head;
+            let stale = template_id != head.hash.to_string();
+            let outcome = if stale { SolveOutcome::Stale } else { SolveOutcome::Accepted };
+            Ok(SolveView { outcome, block_hash: Some(head.hash), height: Some(head.height), reason: None })
+        })
+    }
+}
+
+impl TestNetworkApi for Mock {
     fn unlocks_test_accounts(&self) -> bool {
         false
     }
@@ -555,162 +744,6 @@ impl Backend for Mock {
 
     fn test_operation(&self, _: B256, _: Operation) -> Result<(), Refusal> {
         Err(test_controls::unavailable_error())
-    }
-
-    fn shows_native_as_type_2(&self) -> bool {
-        false
-    }
-
-    fn abandoned_branches(&self) -> u64 {
-        0
-    }
-
-    fn reverted_logs(&self, _: BlockHash) -> Option<Arc<[FoundLog]>> {
-        None
-    }
-
-    fn certificate(&self, _: Option<BlockReference>) -> Result<CertificateView, Refusal> {
-        Err(Refusal::no_committee())
-    }
-
-    fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal> {
-        Err(Refusal::no_committee())
-    }
-
-    fn recent(&self) -> RecentView {
-        RecentView::default()
-    }
-
-    fn active_blocks(&self, _: u32, _: Option<Height>) -> Result<ActiveBlocks, Refusal> {
-        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot search its blocks at the moment"))
-    }
-
-    fn nonce_uses(&self, _: Address, _: &[u64], _: Option<&str>) -> Result<NonceUsesPage, Refusal> {
-        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot search its blocks at the moment"))
-    }
-
-    fn proof_without_epochs(&self, address: Address) -> Result<ProofView, Refusal> {
-        Ok(ProofView { epochs: Vec::new(), ..self.proof(address)? })
-    }
-
-    fn epoch_ends(&self, _: std::ops::Range<Epoch>) -> Result<Vec<Bytes>, Refusal> {
-        Err(Refusal::no_committee())
-    }
-
-    fn covering_certificate(&self, _: Height) -> Option<Bytes> {
-        None
-    }
-
-    fn is_imminent(&self, _: TransactionId) -> bool {
-        false
-    }
-
-    fn pending_block(&self) -> Result<(Block, Vec<Receipt>), Refusal> {
-        let head = self.block_head(BlockReference::Latest)?;
-        let parent = head.hash();
-        let time = self.status().clock.max(head.time());
-        let commitment = Commitment {
-            height: Height(head.height().0.saturating_add(1)),
-            logs_bloom: Default::default(),
-            gas_used: Default::default(),
-            base_fee: self.fees().next_base_fee,
-            ..head.commitment
-        };
-        let header =
-            Header { parent, time: u32::try_from(time.seconds()).unwrap_or(u32::MAX), ..head.header };
-        Ok((Block { header, commitment, transactions: Vec::new() }, Vec::new()))
-    }
-
-    fn pending_account(&self, address: Address, slot: B256) -> Result<PendingAccount, Refusal> {
-        let account = self.account(address, None)?;
-        Ok(PendingAccount {
-            nonce: account.pending_nonce,
-            balance: account.balance,
-            code: self.code(address, None)?.code,
-            slot: self.storage(address, slot, None)?.value,
-        })
-    }
-
-    fn pending_nonce(&self, address: Address) -> Result<Option<u64>, Refusal> {
-        Ok(Some(self.account(address, None)?.pending_nonce))
-    }
-
-    fn simulate(&self, _: &Plan, _: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, Refusal> {
-        Err(Refusal::new(ErrorCode::NotReady, "this node cannot run calls now"))
-    }
-
-    fn watch_block<T: Tracer>(
-        &self,
-        _: &Block,
-        _: impl Fn() -> T,
-        _: impl FnMut(TransactionId, Execution, T) -> bool,
-    ) -> Result<(), Refusal> {
-        Ok(())
-    }
-
-    fn estimate_ceiling(&self, simulation: &Simulation) -> Option<u64> {
-        simulation.call.gas_limit
-    }
-
-    fn catalogue(&self) -> Arc<Catalogue> {
-        Arc::default()
-    }
-
-    fn catalogue_status(&self) -> CatalogueStatus {
-        CatalogueStatus::default()
-    }
-
-    fn changes_via_abandoned(&self, query: ChangesQuery, _: &mut u64) -> Result<Vec<Event>, Refusal> {
-        self.changes(query)
-    }
-
-    fn rules(&self, _: Option<Address>, _: Option<BlockReference>) -> Result<RulesView, Refusal> {
-        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot read the chain rules at the moment"))
-    }
-
-    async fn read_index(&self) -> Result<ReadIndexView, Refusal> {
-        Err(Refusal::no_committee())
-    }
-
-    async fn readiness(&self) -> Result<ReadinessView, Refusal> {
-        Err(Refusal::no_committee())
-    }
-
-    async fn submit(&self, transaction: Transaction) -> Result<SubmitView, Refusal> {
-        self.submitted.lock().unwrap().push((transaction.body().nonce, std::thread::current().id()));
-        let response = self.insert(transaction);
-        self.holds_responses.subscribe().wait_for(|holds| !holds).await.unwrap();
-        response
-    }
-
-    async fn template(&self, reward_to: Address, wait: Option<String>) -> Result<TemplateView, Refusal> {
-        let mut tips = self.tips.subscribe();
-        while wait.as_deref() == Some(tips.borrow().head.hash.to_string().as_str()) {
-            tips.changed().await.map_err(|_| Refusal::internal())?;
-        }
-        let head = tips.borrow().head;
-        Ok(TemplateView {
-            template_id: head.hash.to_string(),
-            height: head.height,
-            parent: head.hash,
-            bits: 0,
-            target: B256::ZERO,
-            commitment: vec![0; 8].into(),
-            header: vec![0; 80].into(),
-            min_time: 0,
-            max_time: 1,
-            expires_at: 0,
-            transactions: 0,
-            pays: U256::ZERO,
-            reward_to,
-        })
-    }
-
-    async fn solve(&self, template_id: String, _: u64, _: u32, _: u32) -> Result<SolveView, Refusal> {
-        let head = self.tips.borrow().head;
-        let stale = template_id != head.hash.to_string();
-        let outcome = if stale { SolveOutcome::Stale } else { SolveOutcome::Accepted };
-        Ok(SolveView { outcome, block_hash: Some(head.hash), height: Some(head.height), reason: None })
     }
 }
 

@@ -32,7 +32,7 @@ async fn serve_with(mock: Mock, change: impl FnOnce(&mut RpcConfig)) -> (RpcServ
     config.limits.stall_timeout = 2 * DEADLINE;
     change(&mut config);
     let mock = Arc::new(mock);
-    let server = RpcServer::start(config, Arc::clone(&mock)).await.unwrap();
+    let server = RpcServer::start(config, mock.clone()).await.unwrap();
     let address = server.address();
     (server, mock, address)
 }

@@ -21,12 +21,13 @@ use synod_types::Height;
 use super::NodeBackend;
 use crate::driver::committee::behind::is_far_behind;
 use crate::driver::committee::roll_call::{Presence, Presences};
+use crate::rpc::backend::StatusApi;
 use crate::web::{Probe, ReadyView};
 
 impl NodeBackend {
     /// Returns the response to `/ready`.
     pub(in crate::driver) fn ready_view(&self) -> ReadyView {
-        let status = self.status_view();
+        let status = self.status();
         let is_omitted =
             |concern: &Concern| [ISOLATED, codes::MEMBER_LAGGING].contains(&concern.code.as_str());
         let others = status.concerns.iter().filter(|concern| !concern.stops && !is_omitted(concern));
@@ -68,7 +69,7 @@ impl NodeBackend {
         if committee.no_vote() == Some(NoVote::NoMember) {
             return None;
         }
-        let status = self.status_view();
+        let status = self.status();
         if let Some(split) = status.concerns.into_iter().find(|concern| concern.code == HASH_SPLIT) {
             return Some(split.sentence);
         }

@@ -30,7 +30,7 @@ pub(super) struct TraceSelection<'a> {
 }
 
 /// A tracer that stores the selected traces of one transaction.
-pub(super) struct FlatTracer<'a> {
+pub(crate) struct FlatTracer<'a> {
     selection: TraceSelection<'a>,
     /// The number of matching traces so far, including those of earlier transactions.
     match_count: u64,

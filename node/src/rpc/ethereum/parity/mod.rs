@@ -36,7 +36,8 @@ use synod_vm::Execution;
 
 use self::filter::TraceFilter;
 use self::flat_trace::FlatTrace;
-use self::flat_tracer::{FlatTracer, TraceSelection};
+pub(crate) use self::flat_tracer::FlatTracer;
+use self::flat_tracer::TraceSelection;
 use self::json_list::JsonList;
 use self::state_diff::StateDiff;
 use super::reference::Reference;
@@ -92,7 +93,7 @@ struct Replay<'a> {
 }
 
 /// Handles `trace_transaction`, which returns the call traces of one transaction.
-pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn transaction(mut call: Call<'_>) -> Answer {
     let id = TransactionId(call.arguments.required()?);
     let max_bytes = call.max_response_bytes();
     call.execute(move |backend| {
@@ -102,7 +103,7 @@ pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 /// Handles `trace_block`, which returns the call traces of all transactions in a block.
-pub(super) async fn block<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn block(mut call: Call<'_>) -> Answer {
     let at = call.arguments.required()?;
     let max_bytes = call.max_response_bytes();
     call.execute(move |backend| {
@@ -112,7 +113,7 @@ pub(super) async fn block<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 /// Handles `trace_filter`, which searches a range of blocks for call traces by sender or recipient.
-pub(super) async fn filter<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn filter(mut call: Call<'_>) -> Answer {
     let filter: TraceFilter = call.arguments.required()?;
     filter.check_size(call.limits().filter_values)?;
     let max_bytes = call.max_response_bytes();
@@ -121,7 +122,7 @@ pub(super) async fn filter<B: Backend>(mut call: Call<'_, B>) -> Answer {
 
 /// Handles `trace_replayBlockTransactions`, which re-executes a block and returns each transaction's call
 /// traces or state changes.
-pub(super) async fn replay<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn replay(mut call: Call<'_>) -> Answer {
     let at = call.arguments.required()?;
     let types: Vec<TraceType> = call.arguments.required()?;
     if types.contains(&TraceType::VmTrace) {
@@ -135,14 +136,14 @@ pub(super) async fn replay<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
-fn trace_transaction<B: Backend>(
-    backend: &B,
+fn trace_transaction(
+    backend: &dyn Backend,
     id: TransactionId,
     max_bytes: usize,
 ) -> Result<JsonList, Refusal> {
     let view = backend.transaction(id)?;
     let selection = TraceSelection { filter: &TraceFilter::default(), hidden_precompiles: None, max_bytes };
-    let (_, tracer) = backend.watch(&Traced::Transaction(id), FlatTracer::new(selection, 0))?;
+    let (_, tracer) = backend.execute_with_tracer(&Traced::Transaction(id), FlatTracer::new(selection, 0))?;
     let (Some(block_hash), Some(height), Some(index)) = (view.block_hash, view.height, view.index) else {
         return Err(chain_changed_error());
     };
@@ -160,7 +161,7 @@ fn trace_transaction<B: Backend>(
     Ok(traces)
 }
 
-fn trace_block<B: Backend>(backend: &B, at: Reference, max_bytes: usize) -> Result<JsonList, Refusal> {
+fn trace_block(backend: &dyn Backend, at: Reference, max_bytes: usize) -> Result<JsonList, Refusal> {
     let mut traces = JsonList::new(max_bytes);
     let selection = TraceSelection { filter: &TraceFilter::default(), hidden_precompiles: None, max_bytes };
     for_each_transaction(backend, &*load_block(backend, at)?, selection, 0, |mut location, _, tracer| {
@@ -172,7 +173,7 @@ fn trace_block<B: Backend>(backend: &B, at: Reference, max_bytes: usize) -> Resu
     Ok(traces)
 }
 
-fn search<B: Backend>(backend: &B, filter: &TraceFilter, max_bytes: usize) -> Result<JsonList, Refusal> {
+fn search(backend: &dyn Backend, filter: &TraceFilter, max_bytes: usize) -> Result<JsonList, Refusal> {
     let from = filter.from_block.unwrap_or(Reference::Earliest);
     let (from, to) = logs::resolve_range(backend, from, filter.to_block.unwrap_or_default())?;
     if to.0 - from.0 >= FILTER_BLOCKS {
@@ -211,8 +212,8 @@ fn search<B: Backend>(backend: &B, filter: &TraceFilter, max_bytes: usize) -> Re
     Ok(traces)
 }
 
-fn replay_block<B: Backend>(
-    backend: &B,
+fn replay_block(
+    backend: &dyn Backend,
     at: Reference,
     types: &[TraceType],
     max_bytes: usize,
@@ -245,7 +246,7 @@ fn replay_block<B: Backend>(
     Ok(replays)
 }
 
-fn load_block<B: Backend>(backend: &B, at: Reference) -> Result<Arc<Block>, Refusal> {
+fn load_block(backend: &dyn Backend, at: Reference) -> Result<Arc<Block>, Refusal> {
     match at.resolve_unless_pending(backend) {
         Some(at) => backend.whole_block(at),
         None => Ok(backend.pending_block()?.0.into()),
@@ -254,8 +255,8 @@ fn load_block<B: Backend>(backend: &B, at: Reference) -> Result<Arc<Block>, Refu
 
 /// Executes the transactions of a block in order, and passes each result to `visit`. Stops at the first error.
 /// Returns the number of matching traces, including the `earlier_matches` of previous blocks.
-fn for_each_transaction<B: Backend>(
-    backend: &B,
+fn for_each_transaction(
+    backend: &dyn Backend,
     block: &Block,
     selection: TraceSelection<'_>,
     earlier_matches: u64,
@@ -267,7 +268,7 @@ fn for_each_transaction<B: Backend>(
     let mut transaction_position = 0;
     let mut outcome = Ok(());
     let new_tracer = || FlatTracer::new(selection, match_count.get());
-    backend.watch_block(block, new_tracer, |transaction_hash, execution, tracer| {
+    backend.execute_block_with_tracer(block, &new_tracer, &mut |transaction_hash, execution, tracer| {
         let location = Location { block_hash, block_number, transaction_hash, transaction_position };
         transaction_position += 1;
         match_count.set(tracer.match_count());
