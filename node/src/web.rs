@@ -26,8 +26,7 @@ pub(crate) mod openmetrics;
 mod page;
 mod vitals;
 
-use std::convert::Infallible;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,10 +37,11 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
-use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper::Request;
+use hyper::body::Incoming;
+use jsonrpsee::server::HttpBody;
 use prometheus_client::encoding::text::{encode, encode_registry};
 use prometheus_client::registry::Registry;
-use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tower::ServiceExt;
@@ -51,25 +51,26 @@ pub use self::page::{NAMES_FILE, Page};
 use self::vitals::Vitals;
 use crate::config::{Config, web_port_advice};
 use crate::free_space::poll_free_bytes;
-use crate::rpc::server::{PageCalls, Visitor};
-use crate::rpc::stream::{GuardedStream, Outbox};
+use crate::rpc::server::PageCalls;
 use crate::rpc::tokens::{self, Pass, Tokens};
-use crate::serving::admission::Admission;
-use crate::serving::budget::Budget;
 use crate::serving::descriptors::Shares;
-use crate::serving::listen::Listener;
-use crate::serving::slots::{ConnectionLimits, Slot, Slots};
+use crate::serving::http::{Connection, HttpFuture, HttpServer, Service, Settings};
+use crate::serving::slots::{ConnectionLimits, Slots};
 
-/// The timeout for reading a request's headers, which is also the idle timeout between requests.
-const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
-/// The maximum lifetime of an HTTP connection, after which a scraper reconnects.
-const CONNECTION_TIMEOUT: Duration = Duration::from_secs(300);
-/// The time after which a client that reads none of its pending responses is disconnected.
-const STALL_TIMEOUT: Duration = Duration::from_secs(20);
-/// The maximum size of the explorer's unread RPC responses on one connection. `UNREAD_OF_ALL` is the total
-/// limit.
-const UNREAD: usize = 4 * 1024 * 1024;
-const UNREAD_OF_ALL: usize = 4 * UNREAD;
+/// Responses on this port are immediate, so a closing connection gets at most a second to read its response.
+const HTTP_SETTINGS: Settings = Settings {
+    head_timeout: Duration::from_secs(30),
+    head_bytes: 16 * 1024,
+    stall_timeout: Duration::from_secs(20),
+    unread_bytes: 16 * 1024 * 1024,
+    unread_bytes_of_one: 4 * 1024 * 1024,
+    no_delay: false,
+    lifetime: Duration::from_mins(5),
+    lifetime_grace: Duration::ZERO,
+    eviction_grace: Duration::from_secs(1),
+    stop_grace: Duration::from_secs(1),
+    stop_ends_grace: false,
+};
 
 /// The response header with the random id that the running node has stored in its data directory's lock file.
 pub const INSTANCE_HEADER: &str = "synod-instance";
@@ -153,12 +154,10 @@ pub fn routes() -> impl Iterator<Item = &'static str> {
 /// A handle to a running web server. Dropping the handle stops the server.
 #[derive(Debug)]
 pub struct WebServer {
-    address: SocketAddr,
-    stop: watch::Sender<bool>,
+    http: HttpServer,
     pages: watch::Sender<Pages>,
     page: Option<Page>,
     tokens: Option<Arc<Tokens>>,
-    accepting: AbortHandle,
 }
 
 /// The names by which monitors know the node.
@@ -235,9 +234,6 @@ impl WebServer {
         vitals: Registry,
         pages: watch::Sender<Pages>,
     ) -> Result<Self, WebError> {
-        let listener = Listener::open("web", listen).map_err(|error| WebError { address: listen, error })?;
-        let address = listener.address();
-        let (stop, stopped) = watch::channel(false);
         let mut router = Router::new();
         for probe in Probe::ALL {
             router = router.route(probe.path(), get(ready).layer(Extension(probe)));
@@ -252,9 +248,10 @@ impl WebServer {
                 Some(page) => page.routes(),
                 None => Router::new().route("/", get(page::explorer_disabled)),
             });
-        let accepting =
-            crate::tasks::spawn(accept(listener, router, tokens.clone(), slots, stopped)).abort_handle();
-        Ok(Self { address, stop, pages, page, tokens, accepting })
+        let shared = Arc::new(Shared { router, tokens: tokens.clone() });
+        let http = HttpServer::start(listen, slots, HTTP_SETTINGS, shared)
+            .map_err(|error| WebError { address: listen, error })?;
+        Ok(Self { http, pages, page, tokens })
     }
 
     /// Returns the server's access tokens, so that the RPC server can share them.
@@ -281,18 +278,17 @@ impl WebServer {
 
     /// Returns the address on which the server listens.
     pub fn address(&self) -> SocketAddr {
-        self.address
+        self.http.address()
     }
 
     /// Returns a handle to the accept loop's task. If that task ends, the server accepts no more connections.
     pub(crate) fn accept_task_handle(&self) -> AbortHandle {
-        self.accepting.clone()
+        self.http.accept_task_handle()
     }
 
     /// Stops accepting connections, and waits until all open connections have closed.
     pub async fn stop(self) {
-        self.stop.send_replace(true);
-        self.stop.closed().await;
+        self.http.stop().await;
     }
 }
 
@@ -367,93 +363,32 @@ async fn ready(
     (status, instance_id.map(|id| [(INSTANCE_HEADER, id)]), view.to_string()).into_response()
 }
 
-async fn accept(
-    listener: Listener,
+/// The state that all connections share.
+struct Shared {
     router: Router,
     tokens: Option<Arc<Tokens>>,
-    slots: Arc<Slots>,
-    mut stopped: watch::Receiver<bool>,
-) {
-    let unread = Budget::new(UNREAD_OF_ALL);
-    let mut admission = Admission::new(listener, slots);
-    loop {
-        let (socket, address, slot) = tokio::select! {
-            accepted = admission.accept() => accepted,
-            () = wait_for_stop(&mut stopped) => return,
-        };
-        let visitor = visitor(address, slot, &unread);
-        crate::tasks::spawn(serve(socket, router.clone(), tokens.clone(), stopped.clone(), visitor));
-    }
 }
 
-fn visitor(address: IpAddr, slot: Slot, unread: &Budget) -> Arc<Visitor> {
-    let outbox = Arc::new(Outbox::new(unread, &address.into(), UNREAD));
-    slot.set_unsent_counter(outbox.unread_counter());
-    Arc::new(Visitor { address, slot: Arc::new(slot), outbox })
-}
-
-async fn serve(
-    socket: TcpStream,
-    router: Router,
-    tokens: Option<Arc<Tokens>>,
-    mut stopped: watch::Receiver<bool>,
-    visitor: Arc<Visitor>,
-) {
-    let slot = &visitor.slot;
-    let service = hyper::service::service_fn(|mut request: hyper::Request<hyper::body::Incoming>| {
-        let caller = slot.proxies().resolve_client_ip(visitor.address, request.headers());
-        let router = router.clone();
-        let tokens = tokens.clone();
-        let visitor = Arc::clone(&visitor);
-        async move {
-            let _under_way = visitor.slot.busy_guard();
+impl Service for Shared {
+    fn respond(self: Arc<Self>, mut request: Request<Incoming>, connection: Arc<Connection>) -> HttpFuture {
+        Box::pin(async move {
+            let slot = &connection.slot;
+            let caller = slot.proxies().resolve_client_ip(connection.address, request.headers());
             // Handlers treat a request as authenticated only if its extensions contain a `Pass`.
-            if let Some(pass) = Pass::authenticate(tokens.as_ref(), request.headers(), caller).await {
+            if let Some(pass) = Pass::authenticate(self.tokens.as_ref(), request.headers(), caller).await {
                 // This port has no per-client limit, so the claim only protects the connection from eviction by
                 // unauthenticated clients.
-                visitor.slot.claim(&pass.client);
+                slot.claim(&pass.client);
                 request.extensions_mut().insert(pass);
             }
-            request.extensions_mut().insert(Arc::clone(&visitor));
-            let response = router.oneshot(request.map(axum::body::Body::new)).await;
-            let mut response = response.unwrap_or_else(|never| match never {});
-            visitor.slot.close_if_contended(&mut response);
-            Ok::<_, Infallible>(response)
-        }
-    });
-    let stream = GuardedStream::new(socket, Arc::clone(&visitor.outbox), STALL_TIMEOUT);
-    let connection = hyper::server::conn::http1::Builder::new()
-        .timer(TokioTimer::new())
-        .header_read_timeout(HEAD_TIMEOUT)
-        .max_buf_size(16 * 1024)
-        .serve_connection(TokioIo::new(stream), service)
-        .with_upgrades();
-    tokio::pin!(connection);
-    tokio::select! {
-        // Read a request that has arrived before acting on an eviction.
-        biased;
-        // It does not matter how a monitor's connection ended.
-        _ = &mut connection => return,
-        // The connection was idle when it was chosen for eviction. Still respond to a request that has
-        // arrived since.
-        () = slot.evicted() => {
-            if !slot.is_busy() {
-                return;
-            }
-        }
-        () = wait_for_stop(&mut stopped) => {}
-        () = tokio::time::sleep(CONNECTION_TIMEOUT) => return,
-    }
-    connection.as_mut().graceful_shutdown();
-    // Responses on this port are immediate, so disconnect a client that has not read its response within a
-    // second.
-    let _ = tokio::time::timeout(Duration::from_secs(1), connection).await;
-}
+            request.extensions_mut().insert(Arc::clone(&connection));
 
-/// Returns when the server stops, or is dropped.
-async fn wait_for_stop(stopped: &mut watch::Receiver<bool>) {
-    // An error means that the server was dropped, which stops it as well.
-    let _ = stopped.wait_for(|stopped| *stopped).await;
+            let response = self.router.clone().oneshot(request.map(axum::body::Body::new)).await;
+            let mut response = response.unwrap_or_else(|never| match never {});
+            slot.close_if_contended(&mut response);
+            response.map(HttpBody::new)
+        })
+    }
 }
 
 #[cfg(test)]
@@ -463,6 +398,7 @@ mod tests {
     use prometheus_client::metrics::counter::Counter;
     use std::sync::atomic::{AtomicBool, Ordering};
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpStream;
 
     const CONNECTIONS: usize = 8;
 

@@ -5,24 +5,21 @@
 //! authenticated. Headers, bodies and connections have timeouts, and headers and bodies have size limits. All
 //! responses are small.
 
-use std::convert::Infallible;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::body::{Bytes, Incoming};
+use http_body_util::{BodyExt, Limited};
+use hyper::body::Incoming;
 use hyper::header::{self, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
-use hyper_util::rt::{TokioIo, TokioTimer};
+use jsonrpsee::server::{HttpBody, HttpResponse};
 use serde_json::{Value, json};
 use synod_api::recipient::UnsafeRecipient;
 use synod_api::types::Refusal;
 use synod_types::Address;
-use tokio::net::TcpStream;
-use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use super::call::{self, Call, Fault};
@@ -32,25 +29,31 @@ use super::dispatcher::{Dispatcher, Verdict};
 use crate::rpc::backend::MiningApi;
 use crate::rpc::limits::Rate;
 use crate::rpc::rate::Rates;
-use crate::serving::admission::Admission;
-use crate::serving::listen::Listener;
+use crate::serving::http::{Connection, HttpFuture, HttpServer, Service, Settings};
 use crate::serving::slots::{Slot, Slots};
 
 /// The maximum number of connections from one IP address. Loopback is exempt.
 const CONNECTIONS_OF_ONE: usize = 64;
 /// The maximum size of a request body. A solution has about 300 bytes.
 const BODY_BYTES: usize = 16 * 1024;
-/// The maximum size of a request's headers.
-const HEAD_BYTES: usize = 16 * 1024;
-/// The timeout for reading a request's headers, which is also the idle timeout between requests.
-const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout for reading a request's body.
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
-/// The maximum lifetime of a connection. The connection closes after its current response, and the miner
-/// reconnects.
-const CONNECTION_TIMEOUT: Duration = Duration::from_secs(300);
 /// The time that a closing connection has to finish its last response, which may be a long poll.
 const LAST_ANSWER_TIMEOUT: Duration = Duration::from_secs(75);
+const HTTP_SETTINGS: Settings = Settings {
+    head_timeout: Duration::from_secs(30),
+    head_bytes: 16 * 1024,
+    // Responses are small and are not counted. The lifetime ends a connection whose client does not read.
+    stall_timeout: Duration::from_hours(1),
+    unread_bytes: 0,
+    unread_bytes_of_one: 0,
+    no_delay: true,
+    lifetime: Duration::from_mins(5),
+    lifetime_grace: LAST_ANSWER_TIMEOUT,
+    eviction_grace: LAST_ANSWER_TIMEOUT,
+    stop_grace: Duration::from_secs(1),
+    stop_ends_grace: true,
+};
 /// The rate limit for failed logins from one remote IP address.
 const WRONG_PASSWORDS: Rate = Rate { per_second: 1, burst: 20 };
 /// The rate limit for failed logins from loopback. It is higher than for remote addresses because all local
@@ -99,10 +102,8 @@ pub type Figures = Arc<dyn Fn() -> GetworkFigures + Send + Sync>;
 
 /// A handle to a running getwork server. Dropping the handle stops the server.
 pub struct GetworkServer {
-    address: SocketAddr,
-    stop: watch::Sender<bool>,
+    http: HttpServer,
     figures: Figures,
-    accepting: AbortHandle,
 }
 
 /// The state that all connections of the getwork server share.
@@ -118,7 +119,7 @@ impl GetworkServer {
     /// user. Extra nonces begin at `first_extra_nonce`, which should be random. `connections` limits the open
     /// connections. Unless `allows_unsafe_recipient` is true, a miner cannot log in with a public test account or the
     /// zero address.
-    pub(crate) async fn start(
+    pub(crate) fn start(
         config: &GetworkConfig,
         reward_to: Option<Address>,
         allows_unsafe_recipient: bool,
@@ -126,13 +127,6 @@ impl GetworkServer {
         connections: usize,
         backend: Arc<dyn MiningApi>,
     ) -> Result<Self, GetworkError> {
-        let listener = Listener::open("getwork", config.listen)
-            .map_err(|error| GetworkError { address: config.listen, error })?;
-        let address = listener.address();
-        if !address.ip().is_loopback() {
-            tracing::warn!(%address, "getwork sends passwords unencrypted: use a tunnel or a private \
-                                      network");
-        }
         let server_state = Arc::new(ServerState {
             dispatcher: Dispatcher::new(backend, first_extra_nonce),
             credentials: Credentials::new(config, reward_to, allows_unsafe_recipient),
@@ -145,19 +139,24 @@ impl GetworkServer {
             let slots = Arc::clone(&slots);
             Arc::new(move || server_state.figures(&slots))
         };
-        let (stop, stopped) = watch::channel(false);
-        let accepting = crate::tasks::spawn(accept(listener, server_state, slots, stopped)).abort_handle();
-        Ok(Self { address, stop, figures, accepting })
+        let http = HttpServer::start(config.listen, slots, HTTP_SETTINGS, server_state)
+            .map_err(|error| GetworkError { address: config.listen, error })?;
+        let address = http.address();
+        if !address.ip().is_loopback() {
+            tracing::warn!(%address, "getwork sends passwords unencrypted: use a tunnel or a private \
+                                      network");
+        }
+        Ok(Self { http, figures })
     }
 
     /// Returns a handle to the accept loop's task. If that task ends, the server accepts no more connections.
-    pub(crate) fn accept_task(&self) -> AbortHandle {
-        self.accepting.clone()
+    pub(crate) fn accept_task_handle(&self) -> AbortHandle {
+        self.http.accept_task_handle()
     }
 
     /// Returns the address on which the server listens.
     pub fn address(&self) -> SocketAddr {
-        self.address
+        self.http.address()
     }
 
     /// Returns a callback that reads the server's current statistics.
@@ -167,92 +166,26 @@ impl GetworkServer {
 
     /// Stops accepting connections, and waits until all open connections have closed.
     pub async fn stop(self) {
-        self.stop.send_replace(true);
-        self.stop.closed().await;
+        self.http.stop().await;
     }
 }
 
-async fn accept(
-    listener: Listener,
-    server_state: Arc<ServerState>,
-    slots: Arc<Slots>,
-    mut stopped: watch::Receiver<bool>,
-) {
-    let mut admission = Admission::new(listener, slots);
-    loop {
-        let (socket, address, slot) = tokio::select! {
-            accepted = admission.accept() => accepted,
-            () = wait_for_stop(&mut stopped) => return,
-        };
-        crate::tasks::spawn(serve(socket, address, Arc::clone(&server_state), slot, stopped.clone()));
-    }
-}
-
-async fn serve(
-    socket: TcpStream,
-    address: IpAddr,
-    server_state: Arc<ServerState>,
-    slot: Slot,
-    mut stopped: watch::Receiver<bool>,
-) {
-    // Without this option the socket is slower, but works.
-    let _ = socket.set_nodelay(true);
-    let service = hyper::service::service_fn(|request| {
-        let server_state = &server_state;
-        let slot = &slot;
-        async move {
-            let _under_way = slot.busy_guard();
-            let mut response = server_state.respond(request, address, slot).await;
+impl Service for ServerState {
+    fn respond(self: Arc<Self>, request: Request<Incoming>, connection: Arc<Connection>) -> HttpFuture {
+        Box::pin(async move {
+            let slot = &connection.slot;
+            let mut response = self.handle_request(request, connection.address, slot).await;
             // A miner keeps its connection, because third parties may be filling the queue.
             if !slot.is_authenticated() {
                 slot.close_if_contended(&mut response);
             }
-            Ok::<_, Infallible>(response)
-        }
-    });
-    let connection = hyper::server::conn::http1::Builder::new()
-        .timer(TokioTimer::new())
-        .header_read_timeout(HEAD_TIMEOUT)
-        .max_buf_size(HEAD_BYTES)
-        .serve_connection(TokioIo::new(socket), service);
-    tokio::pin!(connection);
-    let last_answer = tokio::select! {
-        // Read a request that has arrived before acting on an eviction.
-        biased;
-        // It does not matter how a miner's connection ended.
-        _ = &mut connection => return,
-        // The connection was idle when it was chosen for eviction. Still respond to a request that has
-        // arrived since.
-        () = slot.evicted() => {
-            if !slot.is_busy() {
-                return;
-            }
-            LAST_ANSWER_TIMEOUT
-        }
-        () = wait_for_stop(&mut stopped) => Duration::from_secs(1),
-        () = tokio::time::sleep(CONNECTION_TIMEOUT) => LAST_ANSWER_TIMEOUT,
-    };
-    connection.as_mut().graceful_shutdown();
-    tokio::select! {
-        _ = tokio::time::timeout(last_answer, connection) => {}
-        () = slot.evicted() => {}
-        () = wait_for_stop(&mut stopped), if last_answer == LAST_ANSWER_TIMEOUT => {}
+            response
+        })
     }
 }
 
-/// Returns when the server stops or is dropped.
-async fn wait_for_stop(stopped: &mut watch::Receiver<bool>) {
-    // An error means that the server was dropped, which stops it as well.
-    let _ = stopped.wait_for(|stopped| *stopped).await;
-}
-
 impl ServerState {
-    async fn respond(
-        &self,
-        request: Request<Incoming>,
-        address: IpAddr,
-        slot: &Slot,
-    ) -> Response<Full<Bytes>> {
+    async fn handle_request(&self, request: Request<Incoming>, address: IpAddr, slot: &Slot) -> HttpResponse {
         let account = match self.authenticate(&request, address, slot) {
             Ok(account) => account,
             Err(answer) => return *answer,
@@ -300,7 +233,7 @@ impl ServerState {
         request: &Request<Incoming>,
         address: IpAddr,
         slot: &Slot,
-    ) -> Result<Address, Box<Response<Full<Bytes>>>> {
+    ) -> Result<Address, Box<HttpResponse>> {
         let too_fast = || {
             Box::new(plain_text_response(
                 StatusCode::TOO_MANY_REQUESTS,
@@ -361,14 +294,14 @@ impl ServerState {
     }
 }
 
-fn work_response(id: &Value, work: Result<super::units::Unit, Refusal>) -> Response<Full<Bytes>> {
+fn work_response(id: &Value, work: Result<super::units::Unit, Refusal>) -> HttpResponse {
     match work {
         Ok(unit) => json_answer(StatusCode::OK, call::success_response(id, &call::encode_work(&unit))),
         Err(refusal) => unavailable_response(id, &refusal),
     }
 }
 
-fn verdict_response(id: &Value, verdict: Result<Verdict, Refusal>) -> Response<Full<Bytes>> {
+fn verdict_response(id: &Value, verdict: Result<Verdict, Refusal>) -> HttpResponse {
     let verdict = match verdict {
         Ok(verdict) => verdict,
         Err(refusal) => return unavailable_response(id, &refusal),
@@ -382,7 +315,7 @@ fn verdict_response(id: &Value, verdict: Result<Verdict, Refusal>) -> Response<F
 }
 
 /// Builds the HTTP 503 response for a node that has no work or is too busy. Miners retry after a pause.
-fn unavailable_response(id: &Value, refusal: &Refusal) -> Response<Full<Bytes>> {
+fn unavailable_response(id: &Value, refusal: &Refusal) -> HttpResponse {
     let body = call::error_response(id, &json!(refusal.code.number()), &refusal.message);
     json_answer(StatusCode::SERVICE_UNAVAILABLE, body)
 }
@@ -393,18 +326,18 @@ fn unavailable_response(id: &Value, refusal: &Refusal) -> Response<Full<Bytes>> 
 /// an integer code for a failed connection and retries forever, but ignores a float, which other miners read
 /// as the same number. The caller recognises cpuminer-opt and its relatives by their `X-Mining-Extensions`
 /// header.
-fn method_not_found_response(id: &Value, takes_codes: bool) -> Response<Full<Bytes>> {
+fn method_not_found_response(id: &Value, takes_codes: bool) -> HttpResponse {
     let (code, message) = call::METHOD_NOT_FOUND;
     let code = if takes_codes { json!(code) } else { json!(f64::from(code)) };
     json_answer(StatusCode::NOT_FOUND, call::error_response(id, &code, message))
 }
 
-fn fault_answer(status: StatusCode, id: &Value, (code, message): Fault) -> Response<Full<Bytes>> {
+fn fault_answer(status: StatusCode, id: &Value, (code, message): Fault) -> HttpResponse {
     json_answer(status, call::error_response(id, &json!(code), message))
 }
 
-fn json_answer(status: StatusCode, body: String) -> Response<Full<Bytes>> {
-    let mut answer = Response::new(Full::new(Bytes::from(body + "\n")));
+fn json_answer(status: StatusCode, body: String) -> HttpResponse {
+    let mut answer = Response::new(HttpBody::from(body + "\n"));
     *answer.status_mut() = status;
     let headers = answer.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -414,8 +347,8 @@ fn json_answer(status: StatusCode, body: String) -> Response<Full<Bytes>> {
 
 /// Builds a plain-text response to a request that was not read completely. It closes the connection, so that
 /// the unread data is not parsed as another request.
-fn plain_text_response(status: StatusCode, text: &'static str) -> Response<Full<Bytes>> {
-    let mut answer = Response::new(Full::new(Bytes::from_static(text.as_bytes())));
+fn plain_text_response(status: StatusCode, text: &'static str) -> HttpResponse {
+    let mut answer = Response::new(HttpBody::from(text));
     *answer.status_mut() = status;
     let headers = answer.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));

@@ -14,9 +14,9 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 
 use super::limits::RpcLimits;
-use super::stream::Outbox;
 use super::submissions::SubmissionQueue;
 use super::tokens::Pass;
+use crate::serving::stream::Outbox;
 
 /// The maximum number of RPC calls from one WebSocket that may be running or waiting for a worker thread. It
 /// applies separately to each kind of work, such as reads or contract execution.

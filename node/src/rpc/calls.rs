@@ -23,13 +23,14 @@ use super::caller::Caller;
 use super::ethereum::no_method;
 use super::json_shape::Shape;
 use super::large_messages;
-use super::limits::{CONTAINERS, FEW_CONTAINERS, FEW_VALUES, RpcLimits, SMALL_RESPONSE_BYTES, VALUES};
+use super::limits::{CONTAINERS, FEW_CONTAINERS, FEW_VALUES, RpcLimits, VALUES};
 use super::message::{self, Entry, Message, Request};
 use super::rate::Rates;
 use super::requests::rate_limit_error;
 use super::server::random_id;
 use super::shares::{Permit, Shares};
 use super::start_order::{SUBMISSION_METHODS, Ticket};
+use crate::serving::stream::SMALL_RESPONSE_BYTES;
 
 /// The maximum number of consecutive transaction submissions in a batch that run concurrently.
 const TOGETHER: usize = 1_024;

@@ -17,12 +17,13 @@ use super::batch_turns;
 use super::caller::{Caller, Lane};
 use super::ethereum::{Followers, TestAccounts};
 use super::failed_calls::FailedCalls;
-use super::limits::{RpcLimits, SMALL_RESPONSE_BYTES};
+use super::limits::RpcLimits;
 use super::methods::Method;
 use super::readers::{Readers, Seat};
 use super::submissions::{Preparation, RecoveryPool};
 use crate::serving::budget::Budget;
 use crate::serving::client::Client;
+use crate::serving::stream::SMALL_RESPONSE_BYTES;
 
 /// The state that all methods share.
 pub(super) struct Context {

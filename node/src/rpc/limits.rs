@@ -14,9 +14,6 @@ pub const THREAD_WAIT: Duration = Duration::from_secs(30);
 /// The maximum memory that one call uses under the default block limits. A test checks this bound for every
 /// method.
 pub const CALL_MEMORY: usize = 160 * MIB as usize;
-/// The size up to which an RPC response is exempt from the shared memory limit for unread responses. A client
-/// that keeps reading always gets such responses, even if other clients have exhausted that limit.
-pub const SMALL_RESPONSE_BYTES: usize = 64 * 1024;
 /// The number of extra threads in each RPC thread pool. They are reserved for callers that have no call
 /// running in the pool, so that one busy caller cannot block the others.
 pub const SPARE_THREADS: usize = 4;

@@ -42,7 +42,6 @@ mod requests;
 pub mod server;
 mod shares;
 mod start_order;
-pub(crate) mod stream;
 mod submissions;
 mod subscriber;
 mod subscriptions;

@@ -14,19 +14,17 @@
 mod page;
 mod socket;
 
-use std::convert::Infallible;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use hyper::body::Incoming;
 use hyper::{Request, StatusCode, header};
-use hyper_util::rt::{TokioIo, TokioTimer};
 use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::http::response;
 use jsonrpsee::server::{HttpResponse, Methods, RpcModule, StopHandle, stop_channel};
 use synod_api::types::{ErrorCode, Refusal};
-use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
@@ -39,14 +37,12 @@ use super::ordered::Orders;
 use super::requests::{Checked, RequestChecks, error_response};
 use super::shares::Shares;
 use super::start_order::Ticket;
-use super::stream::{GuardedStream, Outbox};
 use super::tokens::Pass;
 use super::{methods, ordered};
-use crate::serving::admission::Admission;
 use crate::serving::budget::Budget;
-use crate::serving::listen::Listener;
-use crate::serving::slots::{ConnectionLimits, Slot, Slots};
-pub(crate) use page::{PageCalls, Visitor};
+use crate::serving::http::{Connection, HttpFuture, HttpServer, Service, Settings};
+use crate::serving::slots::{ConnectionLimits, Slots};
+pub(crate) use page::PageCalls;
 
 /// The reason why the RPC server failed to start.
 #[derive(Debug, thiserror::Error)]
@@ -67,9 +63,9 @@ pub enum ServerError {
 /// A handle to a running RPC server. Dropping the handle stops the server.
 #[derive(Debug)]
 pub struct RpcServer {
-    address: SocketAddr,
+    http: HttpServer,
+    /// Ends the WebSockets and the calls that wait. Dropping the handle does so too.
     stop: jsonrpsee::server::ServerHandle,
-    accepting: tokio::task::JoinHandle<()>,
     slots: Arc<Slots>,
     /// The RPC endpoint for the block explorer, which the web server uses.
     page: PageCalls,
@@ -80,7 +76,7 @@ pub struct RpcServer {
 impl RpcServer {
     /// Starts the server on the current tokio runtime.
     pub(crate) async fn start(config: RpcConfig, backend: Arc<dyn Backend>) -> Result<Self, ServerError> {
-        Self::serve(config, |limits, stop| methods::register(backend, limits, stop)).await
+        Self::serve(config, |limits, stop| methods::register(backend, limits, stop))
     }
 
     /// Starts the RPC server of a node that cannot open its chain yet.
@@ -91,7 +87,7 @@ impl RpcServer {
         config: RpcConfig,
         node: Box<dyn NotReady>,
     ) -> Result<Self, ServerError> {
-        Self::serve(config, |limits, _| not_ready::register(node, limits)).await
+        Self::serve(config, |limits, _| not_ready::register(node, limits))
     }
 
     /// Starts the RPC server for a consensus benchmark, in which the node agrees on opaque bytes instead of
@@ -103,31 +99,43 @@ impl RpcServer {
         config: RpcConfig,
         orders: Arc<O>,
     ) -> Result<Self, ServerError> {
-        Self::serve(config, |_, _| ordered::register(orders)).await
+        Self::serve(config, |_, _| ordered::register(orders))
     }
 
-    async fn serve<C>(
+    fn serve<C>(
         config: RpcConfig,
         register: impl FnOnce(&RpcLimits, StopHandle) -> Result<RpcModule<C>, RegisterMethodError>,
     ) -> Result<Self, ServerError> {
         super::large_messages::reserve_threads(config.limits.parsers);
         let address = config.listen;
-        let listener =
-            Listener::open("rpc", address).map_err(|error| ServerError::Listen { address, error })?;
-        let address = listener.address();
+        let settings = Settings {
+            head_timeout: config.limits.head_timeout,
+            head_bytes: 64 * 1024,
+            stall_timeout: config.limits.stall_timeout,
+            unread_bytes: config.limits.output_bytes,
+            unread_bytes_of_one: config.limits.output_of_one,
+            no_delay: true,
+            lifetime: Duration::MAX,
+            lifetime_grace: Duration::MAX,
+            eviction_grace: Duration::MAX,
+            // A call may be waiting for a thread that has already exited.
+            stop_grace: socket::LAST_CALLS,
+            stop_ends_grace: false,
+        };
         let (stop_handle, stop) = stop_channel();
         let module = register(&config.limits, stop_handle.clone())?;
         let (running, over) = watch::channel(());
-        let shared = Arc::new(Shared::new(config, module.into(), stop_handle.clone(), running));
+        let shared = Arc::new(Shared::new(config, module.into(), stop_handle, running));
         let slots = Arc::clone(&shared.slots);
         let page = PageCalls::new(&shared);
-        let accepting = crate::tasks::spawn(accept(listener, shared, stop_handle));
-        Ok(Self { address, stop, accepting, slots, page, over })
+        let http = HttpServer::start(address, Arc::clone(&slots), settings, shared)
+            .map_err(|error| ServerError::Listen { address, error })?;
+        Ok(Self { http, stop, slots, page, over })
     }
 
     /// Returns the address on which the server listens.
     pub fn address(&self) -> SocketAddr {
-        self.address
+        self.http.address()
     }
 
     /// Returns the RPC endpoint for the block explorer, which the web server uses.
@@ -148,7 +156,7 @@ impl RpcServer {
 
     /// Returns a handle to the accept loop's task. If that task ends, the server accepts no more connections.
     pub(crate) fn accept_task_handle(&self) -> AbortHandle {
-        self.accepting.abort_handle()
+        self.http.accept_task_handle()
     }
 
     /// Stops accepting connections, gives running calls a few seconds to finish, and waits until all
@@ -156,16 +164,9 @@ impl RpcServer {
     pub async fn stop(mut self) {
         // An error means that it has stopped already.
         let _ = self.stop.stop();
-        // The accepting task ends on the same signal; the runtime logged a panic in it.
-        let _ = (&mut self.accepting).await;
+        self.http.stop().await;
         // No value is ever sent: the channel closes with the last connection.
         let _ = self.over.changed().await;
-    }
-}
-
-impl Drop for RpcServer {
-    fn drop(&mut self) {
-        let _ = self.stop.stop();
     }
 }
 
@@ -178,7 +179,6 @@ struct Shared {
     /// The shared limit on WebSocket connections.
     websockets: Budget,
     slots: Arc<Slots>,
-    output: Budget,
     stop: StopHandle,
     _running: watch::Sender<()>,
 }
@@ -206,7 +206,6 @@ impl Shared {
             websocket_calls: Arc::new(calls(limits.message_response_bytes)),
             websockets: Budget::new(limits.websockets as usize),
             slots,
-            output: Budget::new(limits.output_bytes),
             requests,
             limits,
             stop,
@@ -225,98 +224,37 @@ pub(super) fn random_id() -> String {
     alloy_primitives::hex::encode_prefixed(bytes)
 }
 
-/// The state of one HTTP or WebSocket connection.
-struct Connection {
-    shared: Arc<Shared>,
-    slot: Arc<Slot>,
-    outbox: Arc<Outbox>,
-    address: IpAddr,
-}
-
-impl Connection {
-    fn caller(&self, pass: Pass) -> Caller {
-        self.outbox.attribute_to_client(&pass.client);
-        Caller {
-            pass,
-            outbox: Arc::clone(&self.outbox),
-            socket: None,
-            submissions: Arc::default(),
-            is_in_batch: false,
-            expects_large: false,
-        }
+/// Creates the caller of an HTTP request or a WebSocket, to whom the connection's unread responses then count.
+fn new_caller(connection: &Connection, pass: Pass) -> Caller {
+    connection.outbox.attribute_to_client(&pass.client);
+    Caller {
+        pass,
+        outbox: Arc::clone(&connection.outbox),
+        socket: None,
+        submissions: Arc::default(),
+        is_in_batch: false,
+        expects_large: false,
     }
 }
 
-async fn accept(listener: Listener, shared: Arc<Shared>, stop: StopHandle) {
-    let stopped = stop.shutdown();
-    tokio::pin!(stopped);
-    let mut admission = Admission::new(listener, Arc::clone(&shared.slots));
-    loop {
-        let (socket, address, slot) = tokio::select! {
-            accepted = admission.accept() => accepted,
-            () = &mut stopped => return,
-        };
-        crate::tasks::spawn(serve(socket, address, slot, Arc::clone(&shared)));
-    }
-}
-
-async fn serve(socket: TcpStream, address: IpAddr, slot: Slot, shared: Arc<Shared>) {
-    let limits = &shared.limits;
-    if socket.set_nodelay(true).is_err() {
-        return;
-    }
-    let outbox = Arc::new(Outbox::new(&shared.output, &address.into(), limits.output_of_one));
-    slot.set_unsent_counter(outbox.unread_counter());
-    let stream = GuardedStream::new(socket, Arc::clone(&outbox), limits.stall_timeout);
-    let connection =
-        Arc::new(Connection { shared: Arc::clone(&shared), slot: Arc::new(slot), outbox, address });
-    let service = hyper::service::service_fn(|request| {
-        let connection = Arc::clone(&connection);
-        async move {
-            let _under_way = connection.slot.busy_guard();
-            Ok::<_, Infallible>(respond(request, &connection).await)
-        }
-    });
-    let speaking = hyper::server::conn::http1::Builder::new()
-        .timer(TokioTimer::new())
-        .header_read_timeout(limits.head_timeout)
-        .max_buf_size(64 * 1024)
-        .serve_connection(TokioIo::new(stream), service)
-        .with_upgrades();
-    tokio::pin!(speaking);
-    let ended = tokio::select! {
-        // Read a request that has arrived before acting on an eviction.
-        biased;
-        ended = &mut speaking => ended,
-        () = connection.slot.evicted() => {
-            // The connection was idle when it was chosen for eviction. Still respond to a request that has
-            // arrived since.
-            if !connection.slot.is_busy() {
-                return;
-            }
-            speaking.as_mut().graceful_shutdown();
-            speaking.await
-        }
-        () = shared.stop.clone().shutdown() => {
-            speaking.as_mut().graceful_shutdown();
-            // Use a timeout, because a call may be waiting for a thread that has already exited.
-            tokio::time::timeout(socket::LAST_CALLS, speaking).await.unwrap_or(Ok(()))
-        }
-    };
-    if let Err(error) = ended {
-        tracing::debug!(%error, "an RPC connection ended");
+impl Service for Shared {
+    fn respond(self: Arc<Self>, request: Request<Incoming>, connection: Arc<Connection>) -> HttpFuture {
+        Box::pin(async move { respond(request, &self, &connection).await })
     }
 }
 
 /// Validates and handles one HTTP request.
-async fn respond(request: Request<Incoming>, connection: &Arc<Connection>) -> HttpResponse {
-    let shared = &connection.shared;
+async fn respond(
+    request: Request<Incoming>,
+    shared: &Arc<Shared>,
+    connection: &Arc<Connection>,
+) -> HttpResponse {
     let origin = request.headers().get(header::ORIGIN).cloned();
     let mut response =
         match shared.requests.check_and_read_body(request, connection.address, &connection.slot).await {
             Checked::Calls(pass, body, _counted) => {
                 let answer = Arc::clone(&shared.http_calls)
-                    .answer(body, Arc::new(connection.caller(pass)), Ok(()), Ticket::default())
+                    .answer(body, Arc::new(new_caller(connection, pass)), Ok(()), Ticket::default())
                     .await;
                 response::ok_response(answer.unwrap_or_else(|| "null".to_owned()))
             }
@@ -324,6 +262,7 @@ async fn respond(request: Request<Incoming>, connection: &Arc<Connection>) -> Ht
                 Some(permit) => socket::accept_upgrade(
                     *request,
                     pass,
+                    Arc::clone(shared),
                     Arc::clone(connection),
                     Arc::clone(&shared.websocket_calls),
                     permit,

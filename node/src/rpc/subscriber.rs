@@ -20,7 +20,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::backend::{Backend, Boundary};
 use super::caller::{Caller, Lane, PAUSE};
 use super::context::{Context, json};
-use super::limits::SMALL_RESPONSE_BYTES;
+use crate::serving::stream::SMALL_RESPONSE_BYTES;
 
 /// The sending side of one accepted subscription.
 pub(super) struct Subscriber {

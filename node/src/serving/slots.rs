@@ -141,6 +141,10 @@ impl Slots {
         Arc::new(Self { listener, limits, proxies, connections: Mutex::default(), changed: Notify::new() })
     }
 
+    pub(super) fn listener_name(&self) -> &'static str {
+        self.listener
+    }
+
     pub(super) fn limits(&self) -> ConnectionLimits {
         self.limits
     }

@@ -27,8 +27,9 @@ use super::host;
 use crate::blocking::ThreadLimit;
 use crate::config::{Config, RpcConfig};
 use crate::rpc::hosts;
-use crate::rpc::server::{PageCalls, Visitor};
+use crate::rpc::server::PageCalls;
 use crate::rpc::tokens::Pass;
+use crate::serving::http::Connection;
 use crate::test_controls::GATEWAY_URL_FILE;
 
 /// The file in a local test network's directory that maps account names to addresses for the explorer.
@@ -314,7 +315,7 @@ async fn account_names(State(page): State<Page>, headers: HeaderMap) -> Response
 /// WebSockets.
 async fn open_websocket(
     State(page): State<Page>,
-    Extension(visitor): Extension<Arc<Visitor>>,
+    Extension(connection): Extension<Arc<Connection>>,
     Extension(pass): Extension<Pass>,
     request: Request,
 ) -> Response {
@@ -332,7 +333,9 @@ async fn open_websocket(
     }
     let may_send = page.may_send_transactions(headers);
     let opened = match page.calls.get() {
-        Some(calls) => calls.upgrade_to_websocket(request.map(HttpBody::new), &visitor, pass, may_send).await,
+        Some(calls) => {
+            calls.upgrade_to_websocket(request.map(HttpBody::new), connection, pass, may_send).await
+        }
         None => None,
     };
     match opened {

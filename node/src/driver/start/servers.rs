@@ -31,7 +31,7 @@ impl NodeServers {
     ) -> Result<Self, NodeError> {
         let rpc = RpcServer::start(opening.rpc(), backend.clone()).await?;
         let getwork =
-            serve_getwork(opening.config, opening.genesis.testnet, opening.shares, backend.clone()).await?;
+            serve_getwork(opening.config, opening.genesis.testnet, opening.shares, backend.clone())?;
         registry.register_collector(Box::new(NodeFigures(Arc::clone(&backend))));
         registry.register_collector(Box::new(HealthFigures(Arc::clone(&backend))));
         if let Some(getwork) = &getwork {
@@ -45,7 +45,7 @@ impl NodeServers {
     pub(super) fn supervise(&self, supervisor: &mut Supervisor) {
         supervisor.add_task("the RPC server", self.rpc.accept_task_handle());
         if let Some(getwork) = &self.getwork {
-            supervisor.add_task("the server for miners", getwork.accept_task());
+            supervisor.add_task("the server for miners", getwork.accept_task_handle());
         }
     }
 
@@ -68,7 +68,7 @@ fn probes(backend: Arc<NodeBackend>) -> Probes {
     })
 }
 
-async fn serve_getwork(
+fn serve_getwork(
     config: &Config,
     is_testnet: bool,
     shares: Shares,
@@ -89,8 +89,7 @@ async fn serve_getwork(
         first_extra_nonce,
         connections,
         backend,
-    )
-    .await?;
+    )?;
     tracing::info!(address = %server.address(), user = %config.user, "getwork: ready for miners");
     Ok(Some(server))
 }

@@ -26,9 +26,10 @@ use crate::rpc::backend::{Backend, Boundary, ChangesQuery};
 use crate::rpc::caller::{Lane, response_budget_error};
 use crate::rpc::context::{Answer, Call, json, json_within};
 use crate::rpc::contracts::filter_bytes;
-use crate::rpc::limits::{RpcLimits, SMALL_RESPONSE_BYTES};
+use crate::rpc::limits::RpcLimits;
 use crate::rpc::server::random_id;
 use crate::serving::client::Client;
+use crate::serving::stream::SMALL_RESPONSE_BYTES;
 
 /// The time after which a filter that its client has not polled is removed.
 pub(super) const KEPT: Duration = Duration::from_secs(300);

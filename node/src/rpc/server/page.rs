@@ -6,20 +6,18 @@
 //! One remote visitor can use at most half of the explorer's connections. A tab beyond the limit shows a
 //! notice, and connects when another tab is closed.
 
-use std::net::IpAddr;
 use std::sync::{Arc, Weak};
 
 use hyper::StatusCode;
 use jsonrpsee::server::{HttpRequest, HttpResponse};
 use synod_api::types::{ErrorCode, Refusal};
 
-use super::{Connection, Shared, socket};
+use super::{Shared, socket};
 use crate::rpc::calls::Calls;
 use crate::rpc::requests::{error_response, rate_limit_error};
-use crate::rpc::stream::Outbox;
 use crate::rpc::tokens::Pass;
 use crate::serving::budget::Budget;
-use crate::serving::slots::Slot;
+use crate::serving::http::Connection;
 
 /// The read-only RPC methods that the explorer may call.
 const READING: [&str; 25] = [
@@ -52,17 +50,6 @@ const READING: [&str; 25] = [
 /// The additional RPC method that the explorer may call if it is allowed to send transactions.
 const SUBMIT: &str = "synod_submit";
 
-/// A client's connection to the web server that hosts the block explorer.
-#[derive(Debug)]
-pub(crate) struct Visitor {
-    /// The client's IP address.
-    pub(crate) address: IpAddr,
-    /// The guard that counts this connection against the web server's connection limit.
-    pub(crate) slot: Arc<Slot>,
-    /// Counts the response bytes that the client has not read yet.
-    pub(crate) outbox: Arc<Outbox>,
-}
-
 /// Serves the explorer's RPC calls while the RPC server is running.
 #[derive(Debug, Clone)]
 pub(crate) struct PageCalls {
@@ -90,7 +77,7 @@ impl PageCalls {
     pub(crate) async fn upgrade_to_websocket(
         &self,
         request: HttpRequest,
-        visitor: &Visitor,
+        connection: Arc<Connection>,
         pass: Pass,
         may_send: bool,
     ) -> Option<HttpResponse> {
@@ -99,14 +86,8 @@ impl PageCalls {
         if !shared.requests.rates.wait_for_token(&pass.client).await {
             return Some(error_response(StatusCode::TOO_MANY_REQUESTS, &rate_limit_error()));
         }
-        let connection = Arc::new(Connection {
-            shared,
-            slot: Arc::clone(&visitor.slot),
-            outbox: Arc::clone(&visitor.outbox),
-            address: visitor.address,
-        });
         let calls = if may_send { &self.sending } else { &self.reading };
-        Some(socket::accept_upgrade(request, pass, connection, Arc::clone(calls), permit))
+        Some(socket::accept_upgrade(request, pass, shared, connection, Arc::clone(calls), permit))
     }
 
     /// Returns the error that this visitor would get for opening another explorer tab, if the limit is

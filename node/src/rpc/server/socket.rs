@@ -23,7 +23,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio_util::compat::{Compat, TokioAsyncReadCompatExt};
 
-use super::Connection;
+use super::{Shared, new_caller};
 use crate::rpc::caller::{Caller, Socket};
 use crate::rpc::calls::Calls;
 use crate::rpc::requests::error_response;
@@ -31,6 +31,7 @@ use crate::rpc::start_order::StartOrder;
 use crate::rpc::tokens::Pass;
 use crate::rpc::{json_shape, message};
 use crate::serving::budget::Claim;
+use crate::serving::http::Connection;
 
 /// The capacity of each of the writer's two queues, for responses and for subscription notifications.
 const QUEUE: usize = 8;
@@ -44,6 +45,7 @@ type Stream = Compat<BufStream<TokioIo<Upgraded>>>;
 pub(super) fn accept_upgrade(
     request: HttpRequest,
     pass: Pass,
+    shared: Arc<Shared>,
     connection: Arc<Connection>,
     calls: Arc<Calls>,
     permit: Claim,
@@ -60,7 +62,7 @@ pub(super) fn accept_upgrade(
             let mut builder = handshake.into_builder(BufStream::new(TokioIo::new(upgraded)).compat());
             builder.set_max_message_size(calls.limits.message_bytes as usize);
             let (sender, receiver) = builder.finish();
-            serve(sender, receiver, pass, &connection, &calls).await;
+            serve(sender, receiver, pass, &shared, &connection, &calls).await;
         }
         connection.slot.unmark_busy();
         drop(permit);
@@ -72,6 +74,7 @@ async fn serve(
     sender: Sender<Stream>,
     receiver: Receiver<Stream>,
     pass: Pass,
+    shared: &Shared,
     connection: &Connection,
     calls: &Arc<Calls>,
 ) {
@@ -79,14 +82,14 @@ async fn serve(
     let (events, happened) = mpsc::channel(QUEUE);
     let socket =
         Socket::new(MethodSink::new_with_limit(events, calls.limits.message_response_bytes), &calls.limits);
-    let caller = Arc::new(Caller { socket: Some(Arc::new(socket)), ..connection.caller(pass) });
+    let caller = Arc::new(Caller { socket: Some(Arc::new(socket)), ..new_caller(connection, pass) });
     let reading = async {
         // Dropping this set cancels the calls of a client that has disconnected.
         let mut running = JoinSet::new();
         let is_stopping = tokio::select! {
             () = read_loop(receiver, calls, &caller, answers, &mut running) => false,
             () = caller.pass.wait_until_revoked() => false,
-            () = connection.shared.stop.clone().shutdown() => true,
+            () = shared.stop.clone().shutdown() => true,
         };
         if is_stopping {
             let _ = tokio::time::timeout(LAST_CALLS, running.join_all()).await;

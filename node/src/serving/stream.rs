@@ -17,9 +17,12 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep};
 
-use super::limits::SMALL_RESPONSE_BYTES;
-use crate::serving::budget::{Budget, Claim};
-use crate::serving::client::Client;
+use super::budget::{Budget, Claim};
+use super::client::Client;
+
+/// The size up to which an RPC response is exempt from the shared memory limit for unread responses. A client
+/// that keeps reading always gets such responses, even if other clients have exhausted that limit.
+pub(crate) const SMALL_RESPONSE_BYTES: usize = 64 * 1024;
 
 /// Counts the bytes of responses that a connection's client has not read yet.
 #[derive(Debug)]
@@ -42,32 +45,32 @@ impl Outbox {
     }
 
     /// Attributes the connection's unread bytes to `client`, once the caller has been authenticated.
-    pub(super) fn attribute_to_client(&self, client: &Client) {
+    pub(crate) fn attribute_to_client(&self, client: &Client) {
         self.lock_claim().transfer(client);
     }
 
     /// Returns true if a response of any size may be queued. That requires the unread response bytes of both
     /// this connection and its caller to be below their limits.
-    pub(super) fn can_queue_response(&self) -> bool {
+    pub(crate) fn can_queue_response(&self) -> bool {
         self.own.load(Ordering::Relaxed) < self.own_limit && self.is_below_share()
     }
 
     /// Returns true if the unread responses on all of the caller's connections take less than the caller's
     /// fair share of the server's response memory.
-    pub(super) fn is_below_share(&self) -> bool {
+    pub(crate) fn is_below_share(&self) -> bool {
         self.lock_claim().is_below_share(self.all_limit)
     }
 
     /// Returns true if the caller has enough response memory left to run another call of a batch. Batches may
     /// use only three quarters of the server's response memory, which leaves the rest for single calls. The
     /// per-connection limit does not apply, because a batch has its own size limit.
-    pub(super) fn can_run_batch_call(&self) -> bool {
+    pub(crate) fn can_run_batch_call(&self) -> bool {
         self.lock_claim().is_below_share(self.all_limit - self.all_limit / 4)
     }
 
     /// Returns true if this connection has few enough unread bytes to queue a small response. The result does
     /// not depend on other connections, so they cannot block small responses.
-    pub(super) fn can_queue_small_response(&self) -> bool {
+    pub(crate) fn can_queue_small_response(&self) -> bool {
         self.own.load(Ordering::Relaxed) < SMALL_RESPONSE_BYTES.min(self.own_limit)
     }
 
@@ -77,14 +80,14 @@ impl Outbox {
     }
 
     /// Adds a queued response to the count of unread bytes.
-    pub(super) fn add_unread(&self, bytes: usize) {
+    pub(crate) fn add_unread(&self, bytes: usize) {
         self.update(|unread| unread + bytes);
     }
 
     /// Subtracts the bytes that were written to the socket from the count of unread response bytes. The count
     /// stops at zero, because the written bytes include HTTP headers and WebSocket framing that were never
     /// added.
-    pub(super) fn subtract_written(&self, bytes: usize) {
+    pub(crate) fn subtract_written(&self, bytes: usize) {
         self.update(|unread| unread.saturating_sub(bytes));
     }
 
