@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::blocking::Polled;
-use crate::faults;
+use crate::test_network::faults;
 
 /// The minimum number of free inodes that a node needs to create its files at startup.
 const NEEDED_INODES: u64 = 64;

@@ -36,6 +36,9 @@ use synod_files::write::{Durability, replace_with};
 use synod_log::disk::FileLock;
 use synod_types::Genesis;
 
+use crate::test_network::clock;
+use crate::test_network::permit::Permit;
+
 /// The name of the genesis file in the data directory.
 pub const GENESIS_FILE: &str = "genesis.json";
 /// The name of the file with the process id.
@@ -102,8 +105,8 @@ impl Home {
     /// Locks the data directory like [`Home::open`], but takes a genesis that has already been read.
     pub(crate) fn open_with_genesis(folder: &Path, genesis: Genesis) -> Result<Self, HomeError> {
         let lock = take_lock(folder)?;
-        if genesis.testnet {
-            crate::test_time::reload_offset(folder);
+        if let Some(permit) = Permit::new(&genesis) {
+            clock::reload_offset(permit, folder);
         }
         let home = Self { folder: folder.to_owned(), genesis, lock };
         // While the lock is held, others trust the pid file. An earlier node's id may belong to any process by now.

@@ -9,13 +9,13 @@
 //! - [`driver`] contains the threads that own consensus and the ledger, and connects them to the other
 //!   components.
 //! - [`inspect`] and [`archive`] read, export and import a stopped node's data, and [`rival`] builds a competing branch
-//!   in it. [`mod@bench`] has the benchmarks, and `liar` the Byzantine test members. A running honest node uses none of these.
+//!   in it. [`mod@bench`] has the benchmarks. A running node uses none of these.
 //! - [`rpc`], [`getwork`] and [`web`] serve clients, external miners and monitoring. `serving` holds the code
 //!   that these servers share.
 //! - `blocking` keeps file system calls away from tokio's workers.
 //! - `port_mapping` opens the peer port on a home router.
-//! - [`attack`], [`faults`] and `test_time` give test networks Byzantine members, fault injection and an
-//!   adjustable clock. [`test_controls`] lets their gateway set that clock and propose blocks.
+//! - [`test_network`] has the code that a real node never runs: Byzantine members, fault injection, an adjustable
+//!   clock and the test controls.
 //!
 //! The network, the mempool, the miner, the RPC types and the file utilities are separate crates in
 //! subdirectories of this crate.
@@ -23,21 +23,18 @@
 mod address_text;
 mod allocator;
 pub mod archive;
-pub mod attack;
 pub mod bench;
 mod blocking;
 mod catalogue_file;
 pub mod config;
 pub mod discovery;
 pub mod driver;
-pub mod faults;
 mod free_space;
 pub mod getwork;
 pub mod home;
 pub mod identity;
 pub mod inspect;
 pub mod lean_genesis;
-mod liar;
 pub mod logging;
 pub mod port_mapping;
 pub mod rival;
@@ -46,8 +43,7 @@ pub mod run;
 mod serving;
 pub mod signals;
 mod tasks;
-pub mod test_controls;
-pub mod test_time;
+pub mod test_network;
 #[cfg(test)]
 mod testing;
 pub mod web;

@@ -212,8 +212,7 @@ impl Starter {
         std::thread::Builder::new().name("start".to_owned()).spawn(move || {
             for (runtime, started) in receiver {
                 // If the node was asked to stop, nobody waits for it any more.
-                let misbehaviour = config.p2p.attack.map(crate::liar::misbehaviour);
-                let starting = Node::start_with_misbehaviour(config.clone(), password.clone(), misbehaviour);
+                let starting = Node::start(config.clone(), password.clone());
                 let _ = started.send(runtime.block_on(starting));
             }
         })?;

@@ -39,6 +39,7 @@ use crate::home::Home;
 use crate::identity;
 use crate::rpc::limits::Rate;
 use crate::rpc::{RpcConfig, RpcLimits, RpcServer};
+use crate::test_network::permit::LoopbackPermit;
 
 /// The maximum total size of the requests in progress, in bytes. A request stays in progress until its
 /// payloads are final.
@@ -111,8 +112,8 @@ impl BenchMember {
 
 /// Fails unless the member is on a test network and listens only on loopback addresses.
 fn check_is_local(config: &Config, genesis: &Genesis) -> Result<(), NodeError> {
-    let mut listeners = config.p2p.listen.iter().chain([&config.rpc.listen]);
-    if genesis.testnet && listeners.all(|listener| listener.ip().is_loopback()) {
+    let listeners = config.p2p.listen.iter().copied().chain([config.rpc.listen]);
+    if LoopbackPermit::new(genesis, listeners).is_some() {
         return Ok(());
     }
     let problem = "opaque bytes are ordered only on a test network that listens on loopback alone".to_owned();

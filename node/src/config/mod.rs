@@ -5,7 +5,8 @@
 //! be ignored silently.
 //!
 //! [`load`] reads the file and the environment, [`settings`] applies flags, [`normalise`] normalises the values,
-//! and [`check`] validates them. [`KEYS`] describes each key for the manual.
+//! and [`check`] validates them. [`permits`] requests the features of a test network. [`KEYS`] describes each key for
+//! the manual.
 
 mod check;
 mod committee;
@@ -14,6 +15,7 @@ mod limits;
 mod load;
 mod normalise;
 mod p2p;
+mod permits;
 mod priority;
 mod saved_peers;
 mod settings;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use synod_network::{AddressError, Endpoint, NetworkLimits};
 
 use super::{ConfigError, loopback};
-use crate::attack::Attack;
+use crate::test_network::attack::Attack;
 
 /// The maximum number of entries in `p2p.peers`.
 const MAX_PEERS: usize = 256;

@@ -7,7 +7,7 @@ use synod_api::types::TestTimeView;
 use synod_consensus_core::Time;
 use synod_types::UnixMillis;
 
-use crate::{faults, test_time};
+use crate::test_network::{self, faults};
 
 /// The smallest change of the wall clock against the monotonic clock that counts as a jump, in milliseconds.
 const JUMP_MS: u64 = 2_000;
@@ -38,12 +38,13 @@ impl Clock {
     /// Returns the wall-clock time without the offset of a test network, and that offset in milliseconds.
     pub(super) fn wall_and_test_offset(&self) -> (UnixMillis, u64) {
         let now = system_time();
-        (UnixMillis(now.0.saturating_add_signed(faults::clock_offset_ms())), test_time::view(now).ahead_ms)
+        let wall = UnixMillis(now.0.saturating_add_signed(faults::clock_offset_ms()));
+        (wall, test_network::clock::view(now).ahead_ms)
     }
 
     /// Returns the adjustment that a test network has applied to the wall clock.
     pub(super) fn test_time(&self) -> TestTimeView {
-        test_time::view(system_time())
+        test_network::clock::view(system_time())
     }
 
     /// Converts `time` to the system's monotonic clock.

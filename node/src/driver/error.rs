@@ -15,12 +15,12 @@ use synod_network::{AddressError, NetworkError};
 use synod_pool::journal::JournalError;
 use synod_types::genesis::Ordering;
 
-use crate::attack::AttackRefused;
 use crate::config::ConfigError;
 use crate::getwork::GetworkError;
 use crate::home::HomeError;
 use crate::identity::IdentityError;
 use crate::rpc::ServerError;
+use crate::test_network::permit::AttackRefused;
 use crate::web::WebError;
 
 /// An error that prevents a node from starting.

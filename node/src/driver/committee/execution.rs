@@ -27,7 +27,9 @@ use super::payload::{InvalidPayload, clamp_time_to_parent, payload_of, payload_r
 use super::seat::keys::OwnKeys;
 use crate::driver::check_ahead::execute_while_verifying;
 use crate::driver::execution::{ExecutionError, LedgerContext, LedgerWorker};
-use crate::driver::intake::{CurrentProposer, NextProposal};
+use crate::driver::intake::CurrentProposer;
+use crate::test_network::byzantine::SelectionFilter;
+use crate::test_network::given_blocks::NextProposal;
 
 /// A task for the ledger's thread on a network with a committee.
 pub(in crate::driver) enum CommitteeTask {
@@ -60,10 +62,6 @@ pub(in crate::driver) enum CommitteeTask {
     FetchEnded,
 }
 
-/// A hook that alters the transactions selected for a proposal. Only Byzantine members of test networks use
-/// it.
-pub(crate) type SelectionFilter = Box<dyn FnMut(&mut Vec<VerifiedTransaction>) + Send>;
-
 /// The committee-specific work of the ledger's thread: it turns decided transaction batches (payloads) into
 /// blocks, and builds new batches to propose.
 pub(in crate::driver) struct CommitteeExecutor {
@@ -80,6 +78,7 @@ pub(in crate::driver) struct CommitteeExecutor {
     /// finality certificate.
     pub(in crate::driver) shared_epoch: SharedEpoch,
     pub(in crate::driver) checked: CheckedPayloads,
+    /// `None` for an honest node.
     pub(in crate::driver) filter: Option<SelectionFilter>,
     /// Chooses the timestamps of this node's payloads.
     pub(in crate::driver) clocks: MemberClocks,

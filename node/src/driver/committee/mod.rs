@@ -18,11 +18,12 @@
 //! - [`roll_call`] finds out which other members are able to vote right now.
 //! - [`behind`] decides whether this node is behind the chain.
 //! - [`lag`] finds the members that stay behind the chain, and [`clocks`] reads their clocks.
-//! - [`misbehaviour`] lists what a Byzantine test member replaces.
+//! - [`byzantine`] starts the consensus thread of a Byzantine test member.
 //! - [`reads`] implements linearisable reads, and [`rpc_backend`] handles the other committee-related RPC requests.
 
 pub(super) mod begin;
 pub(super) mod behind;
+pub(super) mod byzantine;
 pub(crate) mod catch_up;
 pub(crate) mod changes;
 pub(super) mod clocks;
@@ -38,7 +39,6 @@ mod golden;
 mod input_queue;
 pub(super) mod lag;
 mod members;
-pub(crate) mod misbehaviour;
 pub(super) mod payload;
 pub(crate) mod proofs;
 mod queries;

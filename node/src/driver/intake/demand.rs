@@ -14,10 +14,10 @@ use synod_pool::verify::Verdicts;
 use synod_pool::{BlockCapacity, Origin, Waits};
 use synod_types::{B256, Height, TransactionId, UnixMillis, VerifiedTransaction};
 
-use super::given::{GivenQueue, NextProposal};
 use super::shared_pool::SharedPool;
 use crate::driver::clock::Clock;
 use crate::driver::ordering::{DemandBoard, PendingSummary};
+use crate::test_network::given_blocks::{GivenQueue, NextProposal};
 
 /// How often an idle node checks for a lower base fee.
 const FEE_CHECK: Duration = Duration::from_millis(200);
@@ -199,6 +199,8 @@ impl DemandReport {
             *last = LastDemand { waits: due.bytes > 0, unreported_bytes: 0, due_at: due.next_at };
         }
         let given = self.given.demand(self.pool.height_and_base_fee().0, waits.pickup);
+        let given =
+            given.map(|(since, bytes)| PendingSummary { oldest_since: Some(since), turn_since: None, bytes });
         self.board.write(given.unwrap_or(demand));
     }
 

@@ -10,7 +10,7 @@
 //! - [`SignatureCheck`] verifies each signature once (CRY-1), and inserts the valid transactions.
 //! - [`SharedPool`] holds the mempool, its chain tip, and the payloads in flight.
 //! - [`DemandReport`] tells the consensus thread how much is pending. On a network with test controls, that includes
-//!   the blocks in [`given`].
+//!   the blocks in [`crate::test_network::given_blocks`].
 //!
 //! Two threads and a task use these components:
 //!
@@ -28,7 +28,6 @@ mod demand;
 mod direct;
 mod execution_timer;
 pub(super) mod fuzzing;
-mod given;
 #[cfg(test)]
 mod golden;
 mod inbox;
@@ -59,7 +58,6 @@ pub(super) use self::demand::DemandReport;
 use self::direct::OutgoingTransaction;
 pub(super) use self::direct::{CurrentProposer, ProposerRoute};
 use self::execution_timer::ExecutionTimer;
-pub(super) use self::given::NextProposal;
 use self::inbox::{InboxSender, inbox};
 use self::pipeline::Pipeline;
 use self::pool_sync::PoolSync;

@@ -28,7 +28,6 @@ use crate::driver::committee::changes::capabilities::CapabilityReporter;
 use crate::driver::committee::changes::readiness::ReadinessSurvey;
 use crate::driver::committee::clocks::MemberClocks;
 use crate::driver::committee::contacts::{ContactExchange, Contacts, OwnContact};
-use crate::driver::committee::copy_wait;
 use crate::driver::committee::epoch::{EpochState, SharedEpoch, StoredEpochs};
 use crate::driver::committee::execution::{CommitteeExecutor, CommitteeTask};
 use crate::driver::committee::lag::LagTracker;
@@ -52,6 +51,7 @@ use crate::driver::committee::wire::replies::CatchUpResponder;
 use crate::driver::committee::wire::reply_thread::{PEER_EVENTS, PeerEvent, ReplyThread};
 use crate::driver::committee::wire::round_trips::RoundTripProbe;
 use crate::driver::committee::wire::{CommitteeReader, CommitteeWriter};
+use crate::driver::committee::{byzantine, copy_wait};
 use crate::driver::error::NodeError;
 use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread, LedgerCommand};
 use crate::driver::intake::Intake;
@@ -62,6 +62,7 @@ use crate::driver::shared::NodeHandles;
 use crate::driver::stop::spawn_until_stop;
 use crate::driver::storage::block_log::SharedBlocks;
 use crate::driver::storage::disk::NodeDisk;
+use crate::test_network::byzantine::ByzantineMember;
 
 /// Starts the consensus thread, the ledger's thread, and the committee's supporting threads and tasks.
 pub(in crate::driver) fn start(
@@ -70,9 +71,10 @@ pub(in crate::driver) fn start(
     inputs: OrderingInputs<Agreement>,
     inbox: OrderingInbox<Agreement>,
 ) -> Result<(ConsensusHandles, ConsensusWorkers), NodeError> {
-    let ConsensusParts { config, genesis, shared, stores, events, misbehaviour, .. } = parts;
+    let ConsensusParts { config, genesis, shared, stores, events, .. } = parts;
+    let byzantine = config.byzantine_member(genesis)?;
     let (certificates, unwritten) = open_certificates(&config.folder, config.storage.sync)?;
-    let (journal_folder, twin) = twin::prepare_byzantine_node(config, &shared.stop)?;
+    let (journal_folder, twin) = twin::prepare_byzantine_node(byzantine, config, &shared.stop)?;
     let seat = OwnSeat::new(journal_folder, config.storage.sync, keys.clone());
     let wiring = CommitteeWiring::new(config, genesis, shared, keys, seat, certificates, stores.snapshots)?;
 
@@ -81,7 +83,7 @@ pub(in crate::driver) fn start(
     let started = starter.resume()?;
     let votes = started.config.signer().is_some();
     let shared_epoch = SharedEpoch::new(EpochState::new(started.config.clone(), inputs.network));
-    if config.p2p.attack.is_none() {
+    if byzantine.is_none() {
         starter.begin_inquiry(&started)?;
     }
 
@@ -91,18 +93,15 @@ pub(in crate::driver) fn start(
     let (peer_events, peer_event_queue) = bounded(PEER_EVENTS);
     let mut execution =
         wiring.execution_thread(&shared_epoch, stores.ledger, inputs.answers, command_queue)?;
-    let mut block_server = wiring.block_server(asked);
-    if let Some(misbehaviour) = misbehaviour {
-        execution.worker.filter = (misbehaviour.selection_filter)(misbehaviour.attack);
-        block_server.falsified = misbehaviour.falsify_sync_response;
-    }
+    execution.worker.filter = byzantine.and_then(ByzantineMember::selection_filter);
+    let block_server = BlockServer { byzantine, ..wiring.block_server(asked) };
     let outlet = wiring.outlet(&shared_epoch, commands.clone(), fetches);
     let ordering = wiring.ordering_thread(starter, started, outlet, inbox);
     let status = ordering.status.subscribe();
     let rpc_backend = wiring.rpc_backend(shared_epoch, inquiry_latch.clone());
 
     let mut tasks = wiring.spawn_tasks(&rpc_backend, status.clone(), commands.clone());
-    let ordering = match misbehaviour {
+    let ordering = match byzantine {
         None => {
             let inquiry = wiring.backup_inquiry(&rpc_backend.shared_epoch).run(waiting);
             let stop = shared.stop.clone();
@@ -118,7 +117,7 @@ pub(in crate::driver) fn start(
                 !stop.is_stopping()
             })
         }
-        Some(misbehaviour) => (misbehaviour.spawn_ordering)(ordering, misbehaviour.attack),
+        Some(member) => byzantine::spawn_ordering(member, ordering),
     };
     let mut threads = vec![
         execution.spawn().map_err(NodeError::System)?,
@@ -450,7 +449,7 @@ impl<'a> CommitteeWiring<'a> {
             chain: Arc::clone(&self.shared.chain),
             snapshots: Arc::clone(&self.snapshots),
             prunes: self.config.storage.prunes(),
-            falsified: std::convert::identity,
+            byzantine: None,
             stop: self.shared.stop.clone(),
         }
     }

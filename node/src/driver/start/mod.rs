@@ -86,17 +86,18 @@ use super::storage::disk::rename_durably;
 use super::storage::set_aside;
 use super::storage::stores::Stores;
 use super::supervisor::Supervisor;
-use crate::attack::Attack;
 use crate::catalogue_file::CatalogueFile;
 use crate::config::Config;
-use crate::driver::committee::misbehaviour::Misbehaviour;
 use crate::free_space::poll_free_bytes;
 use crate::home::Home;
 use crate::identity::KeyPaths;
+use crate::lean_genesis;
 use crate::port_mapping::{NatStatus, PortMapper};
 use crate::serving::descriptors::Shares;
+use crate::test_network::clock::poll_offset_file;
+use crate::test_network::faults;
+use crate::test_network::permit::Permit;
 use crate::web::WebServer;
-use crate::{faults, lean_genesis};
 
 /// A future that resolves to the running node once startup is complete.
 pub type Starting = std::pin::Pin<Box<dyn Future<Output = Result<Node, NodeError>> + Send>>;
@@ -109,7 +110,7 @@ impl Node {
     pub fn check(config: &Config) -> Result<(), NodeError> {
         let genesis = lean_genesis::read(&config.folder)?;
         config.check_with(&genesis)?;
-        if !faults::are_possible(config, &genesis) && faults::has_fault_file(&config.folder) {
+        if config.loopback_permit(&genesis).is_none() && faults::has_fault_file(&config.folder) {
             let problem =
                 "fault injection is allowed only on a test network that listens on loopback alone: \
                  remove this file"
@@ -126,9 +127,7 @@ impl Node {
             }
         }
         peer_addresses(config)?;
-        if config.p2p.attack.is_some() {
-            Attack::check(config, &genesis)?;
-        }
+        config.byzantine_member(&genesis)?;
         KeyPaths::of(config).check(genesis.testnet)?;
         Ok(())
     }
@@ -141,24 +140,10 @@ impl Node {
     // the whole node.
     #[inline(never)]
     pub fn start(config: Config, password: Option<Password>) -> Starting {
-        Self::start_with_misbehaviour(config, password, None)
+        Box::pin(Self::start_parts(config, password))
     }
 
-    /// Starts a node like [`Self::start`]. `misbehaviour` implements the attack that the configuration names, if any.
-    pub(crate) fn start_with_misbehaviour(
-        config: Config,
-        password: Option<Password>,
-        misbehaviour: Option<Misbehaviour>,
-    ) -> Starting {
-        assert_eq!(config.p2p.attack, misbehaviour.map(|misbehaviour| misbehaviour.attack));
-        Box::pin(Self::start_parts(config, password, misbehaviour))
-    }
-
-    async fn start_parts(
-        config: Config,
-        password: Option<Password>,
-        misbehaviour: Option<Misbehaviour>,
-    ) -> Result<Self, NodeError> {
+    async fn start_parts(config: Config, password: Option<Password>) -> Result<Self, NodeError> {
         Self::check(&config)?;
         let startup = Startup::begin(&config, password.as_ref()).await?;
         let genesis = &startup.genesis;
@@ -186,15 +171,7 @@ impl Node {
 
         let nat = NatStatus::new(config.p2p.map_port);
         let shared = NodeHandles { chain, intake, network, nat, peers: PeerTable::default(), clock, stop };
-        let parts = ConsensusParts {
-            config: &config,
-            genesis,
-            shared: &shared,
-            stores,
-            headers,
-            events,
-            misbehaviour,
-        };
+        let parts = ConsensusParts { config: &config, genesis, shared: &shared, stores, headers, events };
         let (running, workers) = queues.start(parts, keys).inspect_err(|_| shared.stop.abandon_startup())?;
 
         let backend = Arc::new(startup.backend(&shared, running));
@@ -227,8 +204,8 @@ impl<'a> Startup<'a> {
     async fn begin(config: &'a Config, password: Option<&Password>) -> Result<Self, NodeError> {
         let home = Home::open_with_genesis(&config.folder, lean_genesis::read(&config.folder)?)?;
         let genesis = home.genesis().clone();
-        if faults::are_possible(config, &genesis) {
-            faults::refresh(&config.folder);
+        if let Some(permit) = config.loopback_permit(&genesis) {
+            faults::refresh(permit, &config.folder);
         }
         let clock = Clock::start();
         let stop = StopHandle::new();
@@ -364,16 +341,12 @@ impl<'a> Startup<'a> {
         if let Some(task) = crate::discovery::peer_exchange_task(self.config, &self.genesis, network) {
             spawn_until_stop(self.stop.clone(), task);
         }
-        if self.genesis.testnet {
-            let folder = self.config.folder.clone();
-            spawn_until_stop(
-                self.stop.clone(),
-                async move { crate::test_time::poll_offset_file(&folder).await },
-            );
+        let folder = &self.config.folder;
+        if let Some(permit) = Permit::new(&self.genesis) {
+            spawn_until_stop(self.stop.clone(), poll_offset_file(permit, folder.clone()));
         }
-        if faults::are_possible(self.config, &self.genesis) {
-            let folder = self.config.folder.clone();
-            spawn_until_stop(self.stop.clone(), async move { faults::poll_fault_file(&folder).await });
+        if let Some(permit) = self.config.loopback_permit(&self.genesis) {
+            spawn_until_stop(self.stop.clone(), faults::poll_fault_file(permit, folder.clone()));
         }
         if self.genesis.ordering.has_committee() {
             let stalls = backend.stalls.clone();

@@ -11,7 +11,6 @@ use tokio::task::AbortHandle;
 
 use crate::config::Config;
 use crate::driver::answers::{OrderingBackend, RequestProof};
-use crate::driver::committee::misbehaviour::Misbehaviour;
 use crate::driver::execution::LedgerCommand;
 use crate::driver::shared::NodeHandles;
 use crate::driver::storage::stores::Stores;
@@ -26,8 +25,6 @@ pub(in crate::driver) struct ConsensusParts<'a> {
     pub(in crate::driver) headers: Vec<Header>,
     /// The stream of messages and connection events from peers.
     pub(in crate::driver) events: NetworkEvents,
-    /// `None` for an honest node.
-    pub(in crate::driver) misbehaviour: Option<Misbehaviour>,
 }
 
 /// The handles through which the RPC backend accesses a running consensus protocol.

@@ -14,7 +14,6 @@ use crossbeam_channel::{Sender, bounded};
 use synod_network::ports;
 
 use super::Node;
-use crate::attack::Attack;
 use crate::config::Config;
 use crate::driver::committee::seat::copies::identity::forget_journal_identity;
 use crate::driver::committee::seat::quarantine::void_votes;
@@ -24,6 +23,8 @@ use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::failed;
 use crate::home::GENESIS_FILE;
 use crate::identity::{KeyPaths, VALIDATOR_KEY_FILE};
+use crate::test_network::attack::Attack;
+use crate::test_network::byzantine::ByzantineMember;
 
 /// The name of the data directory, inside `lies/`, of the second node that the twins attack runs with the
 /// same validator key.
@@ -122,13 +123,14 @@ fn run(config: Config, connected: &Sender<()>, stop: &StopHandle) -> Result<(), 
 /// # Errors
 /// Fails on an I/O error, or if no port or thread is available.
 pub(super) fn prepare_byzantine_node(
+    member: Option<ByzantineMember>,
     node: &Config,
     stop: &StopHandle,
 ) -> Result<(PathBuf, Option<JoinHandle<()>>), NodeError> {
-    let Some(attack) = node.p2p.attack else { return Ok((node.folder.clone(), None)) };
+    let Some(member) = member else { return Ok((node.folder.clone(), None)) };
     let lies = void_votes(&node.folder)?;
     // A Byzantine member must not wait for its peers, even if it starts from a copy.
     forget_journal_identity(&lies).map_err(failed(&lies))?;
-    let twin = (attack == Attack::Twins).then(|| spawn(node, &lies, stop)).transpose()?;
+    let twin = (member.attack() == Attack::Twins).then(|| spawn(node, &lies, stop)).transpose()?;
     Ok((lies, twin))
 }

@@ -24,10 +24,11 @@ use crate::driver::stop::StopHandle;
 use crate::driver::storage::jobs::{FETCH_OR_IMPORT, JobError};
 use crate::driver::storage::open::last_stored_block;
 use crate::driver::storage::space::is_full;
-use crate::faults;
 use crate::home::Home;
 use crate::identity::KeyPaths;
 use crate::rpc::RpcServer;
+use crate::test_network::faults;
+use crate::test_network::permit::LoopbackPermit;
 use crate::web::{Readiness, ReadyView, WebServer};
 
 const RETRY: Duration = Duration::from_secs(1);
@@ -103,18 +104,18 @@ pub(crate) async fn wait_for_capacity(
         // A node that has never run cannot even create its lock file, so it waits without its servers.
         Err(error) if error.may_be_disk_full() => {
             tracing::error!(%error, "the disk is full: the node waits for free space");
-            wait_for_free_space(config, false).await;
+            wait_for_free_space(config, None).await;
             Ok(())
         }
         waited => waited,
     }
 }
 
-async fn wait_for_free_space(config: &Config, has_test_faults: bool) {
+async fn wait_for_free_space(config: &Config, fault_permit: Option<LoopbackPermit>) {
     while is_full(&config.folder) {
         tokio::time::sleep(PAUSE).await;
-        if has_test_faults {
-            faults::refresh(&config.folder);
+        if let Some(permit) = fault_permit {
+            faults::refresh(permit, &config.folder);
         }
     }
     tracing::info!("the disk has free space again: the node starts");
@@ -152,7 +153,7 @@ async fn serve_while_disk_full(
         .with_concern(concern)
         .with_head(last_stored_block(&config.folder));
     let rpc = RpcServer::start_not_ready(opening.rpc(), Box::new(waiting)).await?;
-    wait_for_free_space(config, faults::are_possible(config, genesis)).await;
+    wait_for_free_space(config, config.loopback_permit(genesis)).await;
     rpc.stop().await;
     web.stop().await;
     Ok(())

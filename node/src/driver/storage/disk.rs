@@ -12,7 +12,7 @@ use synod_log::disk::{Disk, DiskError, DiskFile, Operation, RealDisk, RealFile};
 
 use crate::driver::error::NodeError;
 use crate::driver::stall::{watch_disk_operation, watch_sync};
-use crate::faults;
+use crate::test_network::faults;
 
 /// Creates the directory if it is missing, and locks it.
 ///

@@ -14,6 +14,7 @@ use super::queries::{HEADERS, SnapshotOffer, SyncRequest, SyncResponse};
 use crate::driver::chain::SharedChain;
 use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::NodeDisk;
+use crate::test_network::byzantine::ByzantineMember;
 
 /// The maximum number of blocks in one response.
 const BLOCKS: u32 = 512;
@@ -31,9 +32,8 @@ pub(in crate::driver) struct BlockServer {
     pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
     /// True if the node prunes old blocks.
     pub(in crate::driver) prunes: bool,
-    /// A hook that lets a Byzantine member of a test network falsify responses. On other nodes it is the
-    /// identity function.
-    pub(in crate::driver) falsified: fn(SyncResponse) -> SyncResponse,
+    /// `None` for an honest node.
+    pub(in crate::driver) byzantine: Option<ByzantineMember>,
     /// The node's shutdown handle.
     pub(in crate::driver) stop: StopHandle,
 }
@@ -48,7 +48,7 @@ impl BlockServer {
             loop {
                 select! {
                     recv(self.queries) -> asked => match asked {
-                        Ok((_, query, reply)) => reply.send((self.falsified)(self.answer(query)).to_bytes()),
+                        Ok((_, query, reply)) => reply.send(self.answer(query).to_bytes()),
                         Err(_) => return,
                     },
                     recv(self.stop.signal()) -> _ => return,
@@ -72,7 +72,11 @@ impl BlockServer {
         if lowest < kept && lowest > Height(0) {
             return SyncResponse::Pruned(kept);
         }
-        self.look_up(query).map_or(SyncResponse::None, SyncResponse::Here)
+        let Some(data) = self.look_up(query) else { return SyncResponse::None };
+        match self.byzantine {
+            None => SyncResponse::Here(data),
+            Some(member) => SyncResponse::Here(member.falsify_sync_data(data)),
+        }
     }
 
     fn look_up(&self, query: SyncRequest) -> Option<Bytes> {

@@ -291,13 +291,11 @@ fn a_slow_leader_delays_every_block_until_shortly_before_the_timeout() {
 
 #[test]
 fn sync_responses_are_falsified_only_by_the_lying_sync_attack() {
-    let answer = SyncResponse::Here(vec![7; 9].into());
-    let unchanged = misbehaviour(Attack::Silent).falsify_sync_response;
-    assert_eq!(unchanged(answer.clone()), answer);
-    let lies = misbehaviour(Attack::LyingSync).falsify_sync_response;
-    assert_ne!(lies(answer.clone()), answer);
-    assert_eq!(lies(SyncResponse::Here(Bytes::new())), SyncResponse::Here(Bytes::new()));
-    assert_eq!(lies(SyncResponse::None), SyncResponse::None);
+    let served = |attack, data: &Bytes| ByzantineMember { attack }.falsify_sync_data(data.clone());
+    let data = Bytes::from(vec![7_u8; 9]);
+    assert_eq!(served(Attack::Silent, &data), data);
+    assert_ne!(served(Attack::LyingSync, &data), data);
+    assert_eq!(served(Attack::LyingSync, &Bytes::new()), Bytes::new());
 }
 
 #[test]

@@ -1,87 +1,76 @@
-//! Implements deliberately Byzantine members for test networks ([`crate::attack`]).
+//! Implements deliberately Byzantine members for test networks ([`super::attack`]).
 //!
 //! Such a member runs the unmodified consensus code. The faults are injected into its outgoing messages:
 //!
 //! ```text
-//!   ordering ──► LyingOutlet ──► Liar: changes, drops, delays, repeats and adds messages ──► members
+//!   ordering ──► Interceptor ──► ByzantineSender: changes, drops, delays, repeats and adds messages ──► members
 //! ```
 //!
 //! - `forgery` falsifies each protocol's messages, and signs them with the member's own key.
-//! - `outlet` sends the falsified messages.
+//! - `interceptor` sends the falsified messages.
 //! - `selection` censors transactions.
-//! - [`corrupt_response`] corrupts the responses to nodes that are catching up.
-//!
-//! An honest node runs none of this code.
+//! - [`ByzantineMember::falsify_sync_data`] corrupts the responses to nodes that are catching up.
 
-pub(crate) mod forgery;
-mod outlet;
+mod forgery;
+mod interceptor;
 mod selection;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 use alloy_primitives::Bytes;
 use synod_consensus_core::agreement::Message;
 use synod_consensus_core::committee::{Limits, MemberIndex};
+use synod_types::VerifiedTransaction;
 
 use self::forgery::{Falsifiable as _, Forger, falsify};
-use self::outlet::LyingOutlet;
+pub(crate) use self::interceptor::Interceptor;
 use self::selection::FalseSelection;
-use crate::attack::Attack;
-use crate::driver::committee::catch_up::queries::SyncResponse;
-use crate::driver::committee::execution::SelectionFilter;
-use crate::driver::committee::misbehaviour::{CommitteeOrdering, Misbehaviour};
-use crate::driver::ordering::OrderingThread;
+use super::attack::Attack;
+use super::permit::AttackPermit;
 
 /// In the replay attack, each message is sent a second time after this many newer messages.
 const REPEATED_AFTER: usize = 60;
 /// The interval between the spurious view change requests sent to each member, in milliseconds.
 const DEMAND_MS: u64 = 50;
 
-/// Returns the functions with which the driver carries out `attack`.
-pub(crate) fn misbehaviour(attack: Attack) -> Misbehaviour {
-    Misbehaviour {
-        attack,
-        spawn_ordering: spawn,
-        selection_filter,
-        falsify_sync_response: if attack == Attack::LyingSync {
-            corrupt_response
-        } else {
-            std::convert::identity
-        },
+/// Alters the transactions that were selected for a proposal.
+pub(crate) type SelectionFilter = Box<dyn FnMut(&mut Vec<VerifiedTransaction>) + Send>;
+
+/// An attack that this node is permitted to run.
+#[derive(Clone, Copy)]
+pub(crate) struct ByzantineMember {
+    attack: Attack,
+}
+
+impl ByzantineMember {
+    pub(crate) fn new(_: AttackPermit, attack: Attack) -> Self {
+        Self { attack }
     }
-}
 
-/// Starts the consensus thread of a deliberately Byzantine member.
-///
-/// # Errors
-/// Fails if the thread cannot be spawned.
-fn spawn(ordering: CommitteeOrdering, attack: Attack) -> std::io::Result<JoinHandle<()>> {
-    tracing::warn!(%attack, "THIS MEMBER IS BYZANTINE: it {}", attack.does());
-    let OrderingThread { replica, journal, outlet, inbox, clock, status, stop, successor } = ordering;
-    let outlet = LyingOutlet::new(outlet, ByzantineSender::new(attack));
-    OrderingThread { replica, journal, outlet, inbox, clock, status, stop, successor }.spawn()
-}
+    pub(crate) fn attack(self) -> Attack {
+        self.attack
+    }
 
-/// Returns the filter that `attack` applies to this member's proposed transactions, if any.
-fn selection_filter(attack: Attack) -> Option<SelectionFilter> {
-    let mut lie = FalseSelection::of(attack)?;
-    Some(Box::new(move |selected| lie.apply(selected)))
-}
+    /// Returns the filter that the attack applies to this member's proposed transactions, if any.
+    pub(crate) fn selection_filter(self) -> Option<SelectionFilter> {
+        let mut selection = FalseSelection::of(self.attack)?;
+        Some(Box::new(move |selected| selection.apply(selected)))
+    }
 
-/// Corrupts a response that contains headers, blocks or snapshot data, by flipping a bit in its middle.
-fn corrupt_response(answer: SyncResponse) -> SyncResponse {
-    match answer {
-        SyncResponse::Here(bytes) => {
-            let mut bytes = bytes.to_vec();
-            let middle = bytes.len() / 2;
-            bytes.get_mut(middle).into_iter().for_each(|byte| *byte ^= 1);
-            SyncResponse::Here(Bytes::from(bytes))
+    /// Returns what this member serves in place of `data`, which holds headers, blocks or a part of a snapshot. The
+    /// `LyingSync` attack flips a bit in the middle.
+    pub(crate) fn falsify_sync_data(self, data: Bytes) -> Bytes {
+        if self.attack != Attack::LyingSync {
+            return data;
         }
-        other => other,
+        let mut bytes = data.to_vec();
+        if let Some(byte) = bytes.get_mut(data.len() / 2) {
+            *byte ^= 1;
+        }
+        bytes.into()
     }
 }
 

@@ -1,4 +1,4 @@
-//! Holds the blocks that a test network's gateway has given this member to propose ([`crate::test_controls`]).
+//! Holds the blocks that a test network's gateway has given this member to propose ([`super::controls`]).
 //!
 //! Each block is given for one height, and only one member may propose it, because every decided payload becomes a
 //! block. Under a protocol with a leader, all members hold the blocks, and the backups replace a leader that does not
@@ -11,12 +11,12 @@ use synod_consensus_core::committee::Pickup;
 use synod_types::genesis::Ordering;
 use synod_types::{B256, Height, UnixMillis, VerifiedTransaction};
 
-use crate::driver::ordering::PendingSummary;
-use crate::test_controls::GivenBlocks;
+use super::controls::GivenBlocks;
+use super::permit::LoopbackPermit;
 
 /// The given blocks that are not in the chain yet.
 #[derive(Default)]
-pub(in crate::driver) struct GivenQueue(Mutex<Option<Unfinished>>);
+pub(crate) struct GivenQueue(Mutex<Option<Unfinished>>);
 
 struct Unfinished {
     ordering: Ordering,
@@ -29,7 +29,7 @@ struct Unfinished {
 }
 
 /// What a member should propose next.
-pub(in crate::driver) enum NextProposal {
+pub(crate) enum NextProposal {
     FromMempool,
     /// A payload from the mempool would take the height of a given block.
     Nothing,
@@ -38,8 +38,9 @@ pub(in crate::driver) enum NextProposal {
 
 impl GivenQueue {
     /// Replaces the given blocks. `transactions` are those of the first block.
-    pub(in crate::driver) fn replace(
+    pub(crate) fn replace(
         &self,
+        _: LoopbackPermit,
         ordering: Ordering,
         blocks: GivenBlocks,
         transactions: Vec<VerifiedTransaction>,
@@ -64,7 +65,7 @@ impl GivenQueue {
     }
 
     /// Returns the content of this member's next payload, if its chain ends at `head`.
-    pub(super) fn next_proposal(&self, head: Height, pickup: Pickup) -> NextProposal {
+    pub(crate) fn next_proposal(&self, head: Height, pickup: Pickup) -> NextProposal {
         let mut queue = self.lock();
         queue.take_if(|unfinished| head >= unfinished.blocks.last_height());
         let Some(unfinished) = &*queue else { return NextProposal::FromMempool };
@@ -75,27 +76,28 @@ impl GivenQueue {
     }
 
     /// Records that this member has built the payload that [`Self::next_proposal`] returned.
-    pub(in crate::driver) fn note_proposed(&self, digest: B256) {
+    pub(crate) fn note_proposed(&self, digest: B256) {
         if let Some(unfinished) = &mut *self.lock() {
             unfinished.in_flight.push(digest);
         }
     }
 
     /// Records that a payload was executed or abandoned.
-    pub(in crate::driver) fn note_ended(&self, digest: B256, now: Time) {
+    pub(crate) fn note_ended(&self, digest: B256, now: Time) {
         if let Some(unfinished) = &mut *self.lock() {
             unfinished.in_flight.retain(|own| *own != digest);
             unfinished.waiting_since = now;
         }
     }
 
-    /// Returns the demand to report instead of the mempool's, or `None` if no given block is missing after `head`.
-    pub(super) fn demand(&self, head: Height, pickup: Pickup) -> Option<PendingSummary> {
+    /// Returns the demand to report instead of the mempool's: since when a block has been waiting, and a size in bytes.
+    /// Returns `None` if no given block is missing after `head`.
+    pub(crate) fn demand(&self, head: Height, pickup: Pickup) -> Option<(Time, u64)> {
         let queue = self.lock();
         let unfinished = queue.as_ref().filter(|unfinished| head < unfinished.blocks.last_height())?;
         // A large demand makes the leader propose the next block while earlier ones are undecided.
         let bytes = if unfinished.height_to_propose(head, pickup).is_some() { u32::MAX.into() } else { 0 };
-        Some(PendingSummary { oldest_since: Some(unfinished.waiting_since), turn_since: None, bytes })
+        Some((unfinished.waiting_since, bytes))
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Unfinished>> {
@@ -128,6 +130,8 @@ impl Unfinished {
 
 #[cfg(test)]
 mod tests {
+    use synod_types::Genesis;
+
     use super::*;
 
     fn queue_with_two_blocks(ordering: Ordering, standby: bool) -> GivenQueue {
@@ -146,7 +150,9 @@ mod tests {
             transactions,
             standby,
         };
-        queue.replace(ordering, blocks, Vec::new(), Time(0));
+        let genesis = Genesis { testnet: true, ..synod_ledger::testing::genesis() };
+        let permit = LoopbackPermit::new(&genesis, []).expect("the genesis is for a test network");
+        queue.replace(permit, ordering, blocks, Vec::new(), Time(0));
     }
 
     fn proposes(queue: &GivenQueue, pickup: Pickup) -> bool {

@@ -8,17 +8,16 @@
 //! A process runs a single node, so the switches are global to the process.
 
 use std::ops::ControlFlow;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_files::{full_disk, read};
 use synod_network::disorder;
-use synod_types::Genesis;
 
+use super::permit::LoopbackPermit;
 use crate::blocking;
-use crate::config::Config;
 
 /// The name of the fault injection file in the data directory. If the file is missing, no faults are
 /// injected.
@@ -44,20 +43,13 @@ pub struct Switches {
     pub reorder: u8,
 }
 
-/// Returns true if fault injection is allowed, which requires a test network and loopback-only listeners.
-pub fn are_possible(config: &Config, genesis: &Genesis) -> bool {
-    let listeners = [&config.rpc.listen, &config.web.listen, &config.getwork.listen];
-    genesis.testnet
-        && listeners.into_iter().chain(&config.p2p.listen).all(|listener| listener.ip().is_loopback())
-}
-
 /// Returns true if the data directory contains a fault injection file.
 pub(crate) fn has_fault_file(folder: &Path) -> bool {
     folder.join(FILE).exists()
 }
 
 /// Reads the fault injection file and applies it. An unreadable file leaves the current faults unchanged.
-pub(crate) fn refresh(folder: &Path) {
+pub(crate) fn refresh(_: LoopbackPermit, folder: &Path) {
     let switches = if has_fault_file(folder) {
         let Some(switches) = read(folder) else { return };
         switches
@@ -74,10 +66,9 @@ fn read(folder: &Path) -> Option<Switches> {
 }
 
 /// Polls the fault injection file until the future is dropped.
-pub(crate) async fn poll_fault_file(folder: &Path) {
-    let folder = folder.to_owned();
+pub(crate) async fn poll_fault_file(permit: LoopbackPermit, folder: PathBuf) {
     let poll = move || {
-        refresh(&folder);
+        refresh(permit, &folder);
         ControlFlow::Continue(())
     };
     blocking::repeat(PAUSE, poll).await;
@@ -94,21 +85,6 @@ pub(crate) use synod_network::disorder::{count as disordered, rates as disorder}
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn faults_can_be_injected_only_on_a_testnet_on_loopback() {
-        let genesis = |testnet| Genesis { testnet, ..synod_ledger::testing::genesis() };
-        let config = Config::default();
-        assert!(are_possible(&config, &genesis(true)));
-        assert!(!are_possible(&config, &genesis(false)));
-        let open = ([0, 0, 0, 0], 30_300).into();
-        let mut changed = [(); 4].map(|()| config.clone());
-        changed[0].rpc.listen = open;
-        changed[1].web.listen = open;
-        changed[2].getwork.listen = open;
-        changed[3].p2p.listen.push(open);
-        assert!(changed.iter().all(|config| !are_possible(config, &genesis(true))));
-    }
 
     #[test]
     fn switches_round_trip_and_a_malformed_file_is_ignored() {

@@ -5,7 +5,7 @@
 //! reject the next block of a node that jumped earlier.
 
 use std::ops::ControlFlow;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
@@ -15,6 +15,7 @@ use synod_api::types::TestTimeView;
 use synod_files::read;
 use synod_types::UnixMillis;
 
+use super::permit::{LoopbackPermit, Permit};
 use crate::blocking;
 
 /// The name of the clock offset file in the test network's directory. If the file is missing, the network
@@ -51,13 +52,13 @@ pub(crate) fn view(now: UnixMillis) -> TestTimeView {
 }
 
 /// Puts the clock at least `ahead_ms` ahead of the machine's clock, until the process ends.
-pub(crate) fn raise_offset(ahead_ms: u64) {
+pub(crate) fn raise_offset(_: LoopbackPermit, ahead_ms: u64) {
     LEAST_AHEAD_MS.fetch_max(ahead_ms, Ordering::Relaxed);
 }
 
 /// Reads the clock offset file in the parent of the data directory. An unreadable file leaves the offset
 /// unchanged.
-pub(crate) fn reload_offset(folder: &Path) {
+pub(crate) fn reload_offset(_: Permit, folder: &Path) {
     // Avoid `..`, because the data directory may be a symlink whose target has a different parent.
     let path = std::path::absolute(folder).ok().map(|folder| folder.with_file_name(FILE));
     let text = path.and_then(|path| read::read_text(&path, LIMIT).ok());
@@ -67,10 +68,9 @@ pub(crate) fn reload_offset(folder: &Path) {
 }
 
 /// Polls the clock offset file until the future is dropped.
-pub(crate) async fn poll_offset_file(folder: &Path) {
-    let folder = folder.to_owned();
+pub(crate) async fn poll_offset_file(permit: Permit, folder: PathBuf) {
     let poll = move || {
-        reload_offset(&folder);
+        reload_offset(permit, &folder);
         ControlFlow::Continue(())
     };
     blocking::repeat(PAUSE, poll).await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use synod_types::{Address, VerifiedTransaction};
 
-use crate::attack::Attack;
+use crate::test_network::attack::Attack;
 
 /// In the stuffing attack, the leader keeps proposing one old transaction instead of new ones. This is its
 /// delay before each proposal, which is short enough for the chain to appear to make progress.
