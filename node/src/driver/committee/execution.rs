@@ -23,7 +23,7 @@ use synod_types::{
 use super::clocks::MemberClocks;
 use super::epoch::SharedEpoch;
 use super::payload::checked::CheckedPayloads;
-use super::payload::{InvalidPayload, clamp_time_to_parent, payload_of, payload_room, read_decided};
+use super::payload::{InvalidPayload, clamp_time_to_parent, payload_of, payload_room, proposal_of};
 use super::seat::keys::OwnKeys;
 use crate::driver::check_ahead::execute_while_verifying;
 use crate::driver::execution::{ExecutionError, LedgerContext, LedgerWorker};
@@ -291,7 +291,7 @@ impl CommitteeExecutor {
     ) -> Result<Proposal, InvalidPayload> {
         match digest.and_then(|digest| self.checked.take(digest)) {
             Some(content) => Ok(clamp_time_to_parent(parent, content)),
-            None => read_decided(body, parent, |transactions| context.intake.signatures.verify(transactions)),
+            None => proposal_of(body, parent, |transactions| context.intake.signatures.verify(transactions)),
         }
     }
 

@@ -88,7 +88,8 @@ impl Validity for PayloadValidator {
             let verdicts = reject_disabled_types(&self.chain, self.signatures.verify(transactions));
             self.demand.offered_elsewhere(&verdicts);
             verdicts
-        })?;
+        })
+        .map_err(|error| error.to_string())?;
         self.checked.keep(payload, content);
         Ok(())
     }

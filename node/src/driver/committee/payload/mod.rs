@@ -17,7 +17,7 @@ const FRAME: usize = 64;
 
 /// The reason why a payload is invalid.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum InvalidPayload {
+pub enum InvalidPayload {
     #[error("{0} bytes exceed the block size limit")]
     TooLong(usize),
     #[error("{0} transactions exceed the limit for one block")]
@@ -40,20 +40,6 @@ pub fn check_payload(
     payload: &Payload,
     limits: &Limits,
     verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
-) -> Result<Proposal, String> {
-    validate_payload(payload, limits, verify).map_err(|error| error.to_string())
-}
-
-/// Replaces the verification result of each transaction whose type the chain does not accept with an error.
-pub(super) fn reject_disabled_types(chain: &Chain, verdicts: Verdicts) -> Verdicts {
-    let taken = |verified| chain.takes(&verified).map(|()| verified);
-    verdicts.into_iter().map(|verdict| verdict.and_then(taken)).collect()
-}
-
-fn validate_payload(
-    payload: &Payload,
-    limits: &Limits,
-    verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
 ) -> Result<Proposal, InvalidPayload> {
     let bytes = payload.bytes();
     if bytes.len() > limits.block_bytes as usize + 1024 {
@@ -65,6 +51,12 @@ fn validate_payload(
         return Err(InvalidPayload::TooManyTransactions(count));
     }
     verify_into_proposal(decoded, verify)
+}
+
+/// Replaces the verification result of each transaction whose type the chain does not accept with an error.
+pub(super) fn reject_disabled_types(chain: &Chain, verdicts: Verdicts) -> Verdicts {
+    let taken = |verified| chain.takes(&verified).map(|()| verified);
+    verdicts.into_iter().map(|verdict| verdict.and_then(taken)).collect()
 }
 
 fn verify_into_proposal(
@@ -89,15 +81,6 @@ pub(super) fn clamp_time_to_parent(parent: UnixMillis, content: Proposal) -> Pro
 /// Fails if the payload is invalid. Members validate payloads before voting, so this means that more members
 /// are faulty than the committee tolerates.
 pub fn proposal_of(
-    body: &[u8],
-    parent: UnixMillis,
-    verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
-) -> Result<Proposal, String> {
-    read_decided(body, parent, verify).map_err(|error| error.to_string())
-}
-
-/// Decodes a decided payload like [`proposal_of`], but returns a typed error.
-pub(super) fn read_decided(
     body: &[u8],
     parent: UnixMillis,
     verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
