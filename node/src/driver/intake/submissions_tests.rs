@@ -93,3 +93,37 @@ async fn nonces_keep_their_order_when_later_batches_are_verified_first() {
     assert!(open_log().1.transactions == payments, "pool.log has other transactions or another order");
     stop.request();
 }
+
+#[tokio::test]
+async fn only_delayed_submissions_lower_the_threshold_for_direct_sending() {
+    let genesis = genesis();
+    let transfer = unsigned(&Rules::from(&genesis), key(0).public(), 0, account(9), 1);
+    let payment = Transaction::Native(transfer.sign(genesis.hash(), &key(0)));
+    let submission =
+        || QueuedSubmission { transaction: Box::new(payment.clone()), reply: oneshot::channel().0 };
+
+    let folder = tempfile::tempdir().unwrap();
+    let open_log = |name: &str| PoolLog::open(&folder.path().join(name), genesis.hash(), false).unwrap().0;
+    let stop = StopHandle::new();
+    let (intake, _events) = start_intake(&genesis, open_log("pool.log"), &stop).await;
+    // The test steps its own copy of the thread, at a fixed time.
+    let now = Instant::now();
+    let mut thread = SubmissionThread {
+        intake: intake.clone(),
+        log: open_log("stepped.log"),
+        backlogs: [now; 2].map(Backlog::new),
+        pipeline: Pipeline::default(),
+        is_paced: true,
+        stop: stop.clone(),
+    };
+    let usual = intake.route.load_threshold(now);
+
+    thread.hold([submission()]);
+    thread.release_groups(now);
+    assert_eq!(intake.route.load_threshold(now), usual);
+
+    thread.hold(std::iter::repeat_with(submission).take(QUEUE));
+    thread.release_groups(now);
+    assert!(intake.route.load_threshold(now) < usual);
+    stop.request();
+}
