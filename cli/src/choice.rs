@@ -5,7 +5,7 @@ use std::ffi::OsStr;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, Command};
-use synod_node::attack::Attack;
+use synod_node::test_network::attack::Attack;
 use synod_types::ForkName;
 use synod_types::genesis::Ordering;
 

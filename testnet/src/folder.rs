@@ -27,7 +27,8 @@ use synod_files::write::{Existing, write_private, write_public};
 use synod_network::PeerName;
 use synod_node::config::{Config, ConfigError};
 use synod_node::driver::begin_seat;
-use synod_node::{home, identity, test_controls, test_time};
+use synod_node::test_network::{clock, controls};
+use synod_node::{home, identity};
 use synod_types::{Genesis, test_accounts};
 
 use crate::error::TestnetError;
@@ -260,7 +261,7 @@ impl Folder {
         let key = folder.join(identity::NODE_KEY_FILE);
         identity::write_plain(&key, &node.key_seed).map_err(|error| damaged(&key, &error))?;
         if let Some(secret) = node.test_secret {
-            let path = folder.join(test_controls::SECRET_FILE);
+            let path = folder.join(controls::SECRET_FILE);
             write_private(&path, secret.to_string().as_bytes(), Existing::Replace)
                 .map_err(|source| file_error(&path, source))?;
         }
@@ -411,8 +412,7 @@ impl Folder {
         for folder in self.node_folders() {
             remove(&folder)?;
         }
-        for name in ["endpoints.json", home::GENESIS_FILE, test_time::FILE, SNAPSHOTS, GATEWAY, INSTANCE_FILE]
-        {
+        for name in ["endpoints.json", home::GENESIS_FILE, clock::FILE, SNAPSHOTS, GATEWAY, INSTANCE_FILE] {
             remove(&self.root.join(name))?;
         }
         remove(&deleted)

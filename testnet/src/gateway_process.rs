@@ -15,9 +15,10 @@ use std::time::{Duration, Instant};
 
 use synod_network::listen;
 use synod_node::driver::forget_journal_identity;
+use synod_node::home;
 use synod_node::rpc::tokens::DefaultTokensFile;
-use synod_node::test_controls::GATEWAY_URL_FILE;
-use synod_node::{home, test_time};
+use synod_node::test_network::clock;
+use synod_node::test_network::controls::GATEWAY_URL_FILE;
 use synod_types::B256;
 
 use crate::copying::{LEFT_OUT, Zeros, copy};
@@ -151,10 +152,10 @@ pub(crate) fn finish_revert(root: &Path) -> Result<(), TestnetError> {
     for node in &nodes {
         replace_files(node, &image.join(&node.name))?;
     }
-    let saved_time = image.join(test_time::FILE);
-    remove(&root.join(test_time::FILE))?;
+    let saved_time = image.join(clock::FILE);
+    remove(&root.join(clock::FILE))?;
     if saved_time.exists() {
-        copy(&saved_time, &root.join(test_time::FILE), Zeros::SkipWithoutSync, &|| false)?;
+        copy(&saved_time, &root.join(clock::FILE), Zeros::SkipWithoutSync, &|| false)?;
     }
     remove(&marker)
 }

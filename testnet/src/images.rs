@@ -10,7 +10,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use synod_node::test_time;
+use synod_node::test_network::clock;
 
 use crate::copying::{Zeros, copy, sizes};
 use crate::error::TestnetError;
@@ -46,7 +46,7 @@ impl Image {
         let mut image = Self { copy: NumberedCopy::new(root, number), node_count: nodes.len() };
         let folder = &image.copy.folder;
         let suspended = Suspended::all(&nodes)?;
-        for name in nodes.iter().map(|node| node.name.as_str()).chain([test_time::FILE]) {
+        for name in nodes.iter().map(|node| node.name.as_str()).chain([clock::FILE]) {
             if root.join(name).exists() {
                 copy(&root.join(name), &folder.join(name), Zeros::SkipWithoutSync, &|| false)?;
             }

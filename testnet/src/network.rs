@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use synod_api::client::Credentials;
-use synod_node::attack::Attack;
 use synod_node::home::is_locked;
+use synod_node::test_network::attack::Attack;
 
 use crate::error::TestnetError;
 use crate::folder::{Endpoint, Endpoints, Folder, Network, read_endpoints, read_genesis};

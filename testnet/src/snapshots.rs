@@ -363,8 +363,11 @@ impl Testnet {
     /// Returns the existing paths below `base` that a snapshot covers, relative to `base`.
     fn covered_paths(&self, base: &Path, beside: &[PathBuf]) -> Vec<PathBuf> {
         let nodes = (0..MOST_NODES).map(|index| format!("node{index}"));
-        let own =
-            NETWORK_FILES.into_iter().chain([synod_node::test_time::FILE]).map(str::to_owned).chain(nodes);
+        let own = NETWORK_FILES
+            .into_iter()
+            .chain([synod_node::test_network::clock::FILE])
+            .map(str::to_owned)
+            .chain(nodes);
         let own = own.map(|name| self.folder_name().join(name));
         own.chain(beside.iter().cloned()).filter(|path| base.join(path).exists()).collect()
     }

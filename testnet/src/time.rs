@@ -7,7 +7,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use synod_node::test_time::{FILE, Jump};
+use synod_node::test_network::clock::{FILE, Jump};
 use synod_types::UnixMillis;
 
 use crate::error::TestnetError;

@@ -459,8 +459,11 @@ fn a_member_of_a_real_network_rejects_the_test_controls_even_with_their_secret()
         [("a", 0), ("b", 3), ("c", 4)].map(|(name, at)| format!("--node={name}=127.0.0.1:{}", first + at));
     home.run(&["init", "--json", "net", "--ordering", "paxos", &nodes[0], &nodes[1], &nodes[2]]).json();
     let secret = format!("0x{}", "7".repeat(64));
-    std::fs::write(home.folder().join("net/a").join(synod_node::test_controls::SECRET_FILE), &secret)
-        .unwrap();
+    std::fs::write(
+        home.folder().join("net/a").join(synod_node::test_network::controls::SECRET_FILE),
+        &secret,
+    )
+    .unwrap();
     let address = format!("127.0.0.1:{}", first + 1);
     let _node = start_member(&home, "net/a", &address, first + 2);
     let rpc = format!("http://{address}");

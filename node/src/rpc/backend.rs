@@ -39,7 +39,7 @@ use synod_vm::tracer::{Accessed, CallTracer, StepTracer, Tracer};
 use tokio::sync::{broadcast, watch};
 
 use super::ethereum::{CreatorTracer, FlatTracer};
-use crate::test_controls::Operation;
+use crate::test_network::controls::Operation;
 
 /// The newest block, and the newest settled (final or deeply confirmed) block. Subscriptions watch these two
 /// blocks for changes.
@@ -602,7 +602,7 @@ pub(crate) trait TestNetworkApi {
     /// networks allow this, and by default only if the RPC listens on loopback.
     fn unlocks_test_accounts(&self) -> bool;
 
-    /// Returns true if the node accepts the operations of [`crate::test_controls`].
+    /// Returns true if the node accepts the operations of [`crate::test_network::controls`].
     fn has_test_controls(&self) -> bool;
 
     /// Performs an operation of the test controls, if the node has them and `secret` is theirs.

@@ -1,4 +1,4 @@
-//! The RPC methods for the operations of [`crate::test_controls`].
+//! The RPC methods for the operations of [`crate::test_network::controls`].
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use synod_types::{Bytes, Transaction};
 use super::backend::Backend;
 use super::caller::Lane;
 use super::context::{Answer, Call, json};
-use crate::test_controls::{ChainState, DecidedBlock, GivenBlocks, Head, Operation};
+use crate::test_network::controls::{ChainState, DecidedBlock, GivenBlocks, Head, Operation};
 
 /// How long `synod_test_propose` waits for the chain to grow.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(30);

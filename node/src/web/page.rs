@@ -30,7 +30,7 @@ use crate::rpc::hosts;
 use crate::rpc::server::PageCalls;
 use crate::rpc::tokens::Pass;
 use crate::serving::http::Connection;
-use crate::test_controls::GATEWAY_URL_FILE;
+use crate::test_network::controls::GATEWAY_URL_FILE;
 
 /// The file in a local test network's directory that maps account names to addresses for the explorer.
 pub const NAMES_FILE: &str = "names.json";

@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use synod_api::types::ErrorCode;
-use synod_node::test_controls::LATEST_SECONDS;
+use synod_node::test_network::controls::LATEST_SECONDS;
 use synod_testnet::{plan, time};
 
 use crate::request::{Outcome, RpcError};

@@ -4,7 +4,7 @@
 //! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
 //!
 //! **Every block passes through the committee, and no running member forgets a block or a vote.** The gateway only
-//! sets the nodes' clocks and gives them blocks to propose ([`synod_node::test_controls`]). To revert, it kills all
+//! sets the nodes' clocks and gives them blocks to propose ([`synod_node::test_network::controls`]). To revert, it kills all
 //! nodes, and restarts them from copies that were taken at one moment.
 //!
 //! One thread does everything, because a hand-off between threads costs more than most calls. A call therefore excludes

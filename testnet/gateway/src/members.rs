@@ -18,7 +18,7 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use synod_api::client::encode_request;
 use synod_api::types::ErrorCode;
-use synod_node::test_controls::{ChainState, DecidedBlock, GivenBlocks, Head, SECRET_FILE};
+use synod_node::test_network::controls::{ChainState, DecidedBlock, GivenBlocks, Head, SECRET_FILE};
 use synod_testnet::error::TestnetError;
 use synod_testnet::folder::{Endpoint, read_endpoints};
 use synod_testnet::process;

@@ -6,7 +6,7 @@ use std::time::Instant;
 use alloy_primitives::{Address, B256, U256};
 use serde_json::json;
 use synod_api::types::ErrorCode;
-use synod_node::test_controls::{DecidedBlock, GivenBlocks, Head};
+use synod_node::test_network::controls::{DecidedBlock, GivenBlocks, Head};
 use synod_testnet::plan::{self, reserve_key};
 use synod_types::ethereum::{EthereumKind, EthereumRequest};
 use synod_types::{Gas, Height, Transaction, UnixMillis, VerifiedTransaction};

@@ -4,7 +4,7 @@ use alloy_primitives::{B256, Bytes};
 use serde_json::{Value, json};
 use synod_api::types::{ErrorCode, SubmitOutcome, SubmitView, revert_reason};
 use synod_node::rpc::ethereum::{Unsigned, as_submission_error, decode_raw_transaction};
-use synod_node::test_controls::{ChainState, Head};
+use synod_node::test_network::controls::{ChainState, Head};
 use synod_types::ethereum::{EthereumRequest, EthereumTransaction};
 use synod_types::{Gas, Transaction, TransactionId, VerifiedTransaction};
 

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 
 use synod_api::types::ErrorCode;
-use synod_node::test_controls::Head;
+use synod_node::test_network::controls::Head;
 use synod_testnet::images::Image;
 use synod_testnet::network::Testnet;
 use synod_testnet::wallet_copy::WalletCopy;

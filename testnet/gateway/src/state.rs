@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use synod_api::types::ErrorCode;
 use synod_node::lean_genesis;
 use synod_node::rpc::ethereum::{Style, hardhat_keys};
-use synod_node::test_controls::ChainState;
+use synod_node::test_network::controls::ChainState;
 use synod_testnet::network::Testnet;
 use synod_types::Address;
 use synod_types::ethereum::EthereumKey;

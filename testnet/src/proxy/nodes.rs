@@ -8,8 +8,8 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use synod_node::faults::{FILE, Switches};
 use synod_node::home;
+use synod_node::test_network::faults::{FILE, Switches};
 
 use super::Effect;
 use super::table::NodeState;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-use synod_node::faults::Switches;
+use synod_node::test_network::faults::Switches;
 use tokio::time::Instant;
 
 use super::{Answer, Effect, Fault, Rule};

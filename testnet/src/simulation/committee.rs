@@ -100,6 +100,7 @@ impl Validity for Checks {
             verify(&transactions, &self.rules, &(), &mut *randomness)
         })
         .map(drop)
+        .map_err(|error| error.to_string())
     }
 
     fn footprint(&self, payload: &Payload) -> Footprint {
@@ -330,7 +331,8 @@ impl<R: Kept> Node for MemberNode<R> {
             self.below.ledger().verify(&transactions, &known)
         });
         self.below.known = known;
-        let extended = self.below.ledger().extend(proposal?).map_err(|error| error.to_string())?;
+        let proposal = proposal.map_err(|error| error.to_string())?;
+        let extended = self.below.ledger().extend(proposal).map_err(|error| error.to_string())?;
         if let Ok(payload) = Payload::new(body.clone()) {
             let next_nonce = |sender: &Address| extended.executed.view.account(sender).nonce;
             self.below.pool.left_out(&self.offers, payload.digest(), &extended.left_out, next_nonce);

@@ -13,7 +13,7 @@ use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_client::failure::{Failure, Outcome};
 use synod_log::bench::Percentiles;
-use synod_node::attack::Attack;
+use synod_node::test_network::attack::Attack;
 use synod_testnet::process;
 use synod_testnet::soak::leads;
 use synod_types::genesis::Ordering;

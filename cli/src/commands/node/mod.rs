@@ -16,12 +16,12 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
-use synod_node::attack::Attack;
 use synod_node::config::{Config, LogFormat};
 use synod_node::driver::{Node, NodeError};
 use synod_node::home;
 use synod_node::identity::KeyPaths;
 use synod_node::run::{self, RunError};
+use synod_node::test_network::attack::Attack;
 use synod_types::Genesis;
 
 use self::probe::{ProbeKind, probe};

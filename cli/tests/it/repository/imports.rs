@@ -20,7 +20,7 @@ const KNOWN_CYCLES: [(&str, &str); 13] = [
     ("node/api", "diagnosis types"),
     ("node/miner", "search worker"),
     ("node/pool", "eviction queue turns"),
-    ("node", "attack config logging"),
+    ("node", "config logging"),
     ("cli/client", "check node"),
     ("testnet", "atomic_replace folder listen plan ports process proxy"),
 ];

@@ -23,7 +23,7 @@ use crate::driver::pow::MiningBackend;
 use crate::driver::pow::time::chain_ahead_warning;
 use crate::driver::stall::Stall;
 use crate::driver::views;
-use crate::faults;
+use crate::test_network::faults;
 use crate::rpc::backend::StatusApi;
 
 /// Under proof of work, `eth_syncing` reports a few missing blocks only if the tip is older than this many

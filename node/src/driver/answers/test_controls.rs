@@ -1,4 +1,4 @@
-//! Performs the operations of [`crate::test_controls`].
+//! Performs the operations of [`crate::test_network::controls`].
 
 use synod_api::types::{ErrorCode, Refusal};
 use synod_types::genesis::Ordering;
@@ -6,15 +6,14 @@ use synod_types::{B256, Bytes, Transaction, VerifiedTransaction};
 
 use super::backend::NodeBackend;
 use crate::rpc::backend::TestNetworkApi;
-use crate::test_controls::{GivenBlocks, LATEST_SECONDS, MAX_BLOCKS, Operation, unavailable_error};
-use crate::test_time;
+use crate::test_network::controls::{GivenBlocks, LATEST_SECONDS, MAX_BLOCKS, Operation, unavailable_error};
+use crate::test_network::clock;
+use crate::test_network::permit::LoopbackPermit;
 
 impl TestNetworkApi for NodeBackend {
     fn unlocks_test_accounts(&self) -> bool {
         let genesis = self.chain.reader().genesis();
-        genesis.testnet
-            && self.intake.pool.rules().ethereum_transactions
-            && (self.config.rpc.listen.ip().is_loopback() || self.config.rpc.unlock_test_accounts)
+        self.config.unlocks_test_accounts(genesis) && self.intake.pool.rules().ethereum_transactions
     }
 
     fn has_test_controls(&self) -> bool {
@@ -22,17 +21,17 @@ impl TestNetworkApi for NodeBackend {
     }
 
     fn test_operation(&self, secret: B256, operation: Operation) -> Result<(), Refusal> {
-        self.test_secret.ok_or_else(unavailable_error)?.check(secret)?;
+        let permit = self.test_secret.ok_or_else(unavailable_error)?.check(secret)?;
         match operation {
             Operation::SetClock { ahead_ms } => {
                 let (machine_time, _) = self.clock.wall_and_test_offset();
                 check_time(machine_time.0.saturating_add(ahead_ms))?;
-                test_time::raise_offset(ahead_ms);
+                clock::raise_offset(permit, ahead_ms);
                 Ok(())
             }
             Operation::Check(None) => Ok(()),
             Operation::Check(Some(transaction)) => self.check_transaction(*transaction),
-            Operation::Propose(blocks) => self.accept_given_blocks(blocks),
+            Operation::Propose(blocks) => self.accept_given_blocks(permit, blocks),
         }
     }
 }
@@ -46,7 +45,7 @@ impl NodeBackend {
         self.intake.pool.check(&verified, view).map_err(|rejection| Refusal::from(&rejection))
     }
 
-    fn accept_given_blocks(&self, mut blocks: GivenBlocks) -> Result<(), Refusal> {
+    fn accept_given_blocks(&self, permit: LoopbackPermit, mut blocks: GivenBlocks) -> Result<(), Refusal> {
         // Two empty payloads with the same time would have the same digest.
         if !(1..=MAX_BLOCKS).contains(&blocks.count) || blocks.interval_ms == 0 {
             let message = format!("the count must be from 1 to {MAX_BLOCKS}, and the interval at least 1 ms");
@@ -58,7 +57,7 @@ impl NodeBackend {
         let epoch = committee.shared_epoch.current();
         let ordering =
             Ordering::from_name(&epoch.committee().record().ordering).ok_or_else(unavailable_error)?;
-        self.intake.demand.given.replace(ordering, blocks, transactions, self.clock.now());
+        self.intake.demand.given.replace(permit, ordering, blocks, transactions, self.clock.now());
         self.intake.demand.report();
         Ok(())
     }

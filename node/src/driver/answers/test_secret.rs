@@ -1,35 +1,36 @@
-//! Decides whether this node accepts the operations of [`crate::test_controls`], and from whom.
+//! Decides whether this node accepts the operations of [`crate::test_network::controls`], and from whom.
 
 use synod_api::types::{ErrorCode, Refusal};
 use synod_files::read;
 use synod_types::{B256, Genesis};
 
 use crate::config::Config;
-use crate::faults;
 use crate::serving::authorization::constant_time_eq;
-use crate::test_controls::SECRET_FILE;
+use crate::test_network::controls::SECRET_FILE;
+use crate::test_network::permit::LoopbackPermit;
 
 const SECRET_FILE_BYTES: usize = 128;
 
 /// The secret of a node that accepts the operations.
 #[derive(Clone, Copy)]
-pub(in crate::driver) struct Secret(B256);
+pub(in crate::driver) struct Secret(B256, LoopbackPermit);
 
 impl Secret {
     /// Reads the secret, or returns `None` if this node must not accept the operations.
     pub(in crate::driver) fn load(config: &Config, genesis: &Genesis) -> Option<Self> {
         // On any other node, whoever obtains the file could end time locks and keep transactions out of blocks.
-        if !faults::are_possible(config, genesis) || !genesis.ordering.has_committee() {
+        let permit = config.loopback_permit(genesis)?;
+        if !genesis.ordering.has_committee() {
             return None;
         }
         let text = read::read_text(&config.folder.join(SECRET_FILE), SECRET_FILE_BYTES).ok()?;
-        text.trim().parse().ok().map(Self)
+        text.trim().parse().ok().map(|secret| Self(secret, permit))
     }
 
     /// Rejects a request that presents another secret.
-    pub(super) fn check(self, presented: B256) -> Result<(), Refusal> {
+    pub(super) fn check(self, presented: B256) -> Result<LoopbackPermit, Refusal> {
         if constant_time_eq(&self.0, &presented) {
-            return Ok(());
+            return Ok(self.1);
         }
         Err(Refusal::new(ErrorCode::Unavailable, "the secret of the test controls is wrong")
             .hint("call the evm_*, hardhat_* and anvil_* methods of the network's gateway instead"))

@@ -29,7 +29,7 @@ use crate::rpc::backend::{
     TestNetworkApi, Tips, TraceApi, TraceWith, Traced, TransactionApi, lowest_stored_height,
 };
 use crate::rpc::changes::{BlockTree, steps};
-use crate::test_controls::{self, Operation};
+use crate::test_network::controls::{self, Operation};
 
 /// How deep a block of the mock is when it is settled.
 pub(super) const SETTLED_DEPTH: u64 = 3;
@@ -743,7 +743,7 @@ impl TestNetworkApi for Mock {
     }
 
     fn test_operation(&self, _: B256, _: Operation) -> Result<(), Refusal> {
-        Err(test_controls::unavailable_error())
+        Err(controls::unavailable_error())
     }
 }
 

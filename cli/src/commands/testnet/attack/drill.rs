@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use synod_api::codes;
 use synod_client::failure::{Exit, Failure, Outcome};
-use synod_node::attack::Attack;
+use synod_node::test_network::attack::Attack;
 use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
 use synod_testnet::soak::leads;

@@ -3,7 +3,6 @@
 use synod_api::codes;
 use synod_api::types::CommitteeView;
 use synod_client::failure::{Exit, Failure, Outcome};
-use synod_node::attack::Attack;
 use synod_node::driver::is_lying;
 use synod_node::home;
 use synod_testnet::folder::Endpoint;
@@ -27,7 +26,8 @@ pub(super) fn check_attack_allowed(
     let damaged = |error: String| Failure::failed(codes::DAMAGED, error);
     let config = liar.settings().map_err(|error| damaged(error.to_string()))?;
     let genesis = home::read_genesis(&liar.folder).map_err(|error| damaged(error.to_string()))?;
-    Attack::check(&config, &genesis)
+    config
+        .attack_permit(&genesis)
         .map_err(|refused| Failure::new(Exit::Refused, codes::NO_ATTACK, refused.to_string()))?;
 
     let nodes = testnet.endpoints().map_err(to_failure)?.nodes;

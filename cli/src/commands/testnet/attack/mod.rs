@@ -20,8 +20,8 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 use synod_client::failure::{Exit, Failure, Outcome};
-use synod_node::attack::Attack;
 use synod_node::driver::has_lied;
+use synod_node::test_network::attack::Attack;
 use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
 

@@ -7,7 +7,7 @@ use serde::Serialize;
 use synod_api::client::{RequestTimeout, http};
 use synod_api::types::EvidenceView;
 use synod_client::failure::Outcome;
-use synod_node::attack::Attack;
+use synod_node::test_network::attack::Attack;
 use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
 use synod_testnet::process::{ANSWER, log_file};

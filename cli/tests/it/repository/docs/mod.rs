@@ -9,10 +9,10 @@ use std::process::Command;
 use std::sync::Mutex;
 
 use synod_api::types::ErrorCode;
-use synod_node::attack::Attack;
 use synod_node::config::KEYS;
 use synod_node::rpc::methods::Method;
 use synod_node::rpc::{self, Form, Parameter, RpcLimits};
+use synod_node::test_network::attack::Attack;
 use synod_pool::PoolLimits;
 use synod_sim::Timing;
 use synod_sim::committee::models::cells;

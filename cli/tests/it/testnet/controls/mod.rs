@@ -8,7 +8,7 @@ use std::net::TcpListener;
 
 use serde_json::{Value, json};
 use synod_api::client::{self, Url, WebSocket, http};
-use synod_node::test_controls::SECRET_FILE;
+use synod_node::test_network::controls::SECRET_FILE;
 use synod_types::test_accounts::WELL_KNOWN;
 use synod_types::{Address, U256};
 
