@@ -30,7 +30,7 @@ use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use serde_json::json;
 use synod_api::codes;
-use synod_api::types::{ErrorCode, StatusView, WeakestView};
+use synod_api::types::{StatusView, WeakestView};
 use synod_files::escape::escape_line;
 use synod_types::{Address, B256, Genesis, Height};
 
@@ -171,14 +171,6 @@ enum Fault {
 impl From<CallError> for Fault {
     fn from(error: CallError) -> Self {
         match error {
-            CallError::Refused(refusal)
-                if matches!(refusal.code, ErrorCode::MethodNotFound | ErrorCode::Malformed) =>
-            {
-                Self::Unproven(format!(
-                    "the node gives no proof ({}); if it runs a release before 0.8.0, it must be upgraded",
-                    refusal.code.as_str()
-                ))
-            }
             CallError::Refused(refusal) => {
                 Self::Unproven(format!("the node gives no proof ({})", refusal.code.as_str()))
             }

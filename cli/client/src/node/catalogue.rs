@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use serde_json::json;
-use synod_api::catalogue::{BoundedAbi, Catalogue, CatalogueStatus, ContractState, ContractView, Forwarding};
-use synod_api::types::{BlockReference, CallRequest, CallView, ErrorCode, StorageView};
+use synod_api::catalogue::{BoundedAbi, Catalogue, CatalogueStatus, ContractState, ContractView};
+use synod_api::types::{BlockReference, CallRequest, CallView, StorageView};
 use synod_types::{Address, B256, Bytes};
 
 use super::{CallError, Node};
@@ -46,20 +46,7 @@ impl Node {
         if implementations.is_empty() {
             return self.contract(address, at);
         }
-        match self.call("synod_contract", json!([address, at, implementations])) {
-            Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Malformed => {}
-            result => return result,
-        }
-        // A node of release 0.6.0 lacks the third parameter, so each layer needs its own request.
-        let mut view = self.contract(address, at)?;
-        view.layers.truncate(1);
-        for implementation in implementations {
-            if let Some(outer) = view.layers.last_mut() {
-                outer.forwarding.get_or_insert(Forwarding::Proxy);
-            }
-            view.layers.extend(self.contract(*implementation, at)?.layers.into_iter().next());
-        }
-        Ok(view)
+        self.call("synod_contract", json!([address, at, implementations]))
     }
 
     /// Calls `synod_catalogue`, with a timeout for a node that may hang.

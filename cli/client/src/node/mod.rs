@@ -208,13 +208,6 @@ impl Node {
         self.call("synod_history", params)
     }
 
-    /// Returns the failure for a node that rejects a request which release 0.8.0 understands.
-    pub fn old_release_failure(&self) -> Failure {
-        let message = format!("the node at {} runs a release before 0.8.0", self.url());
-        Failure::new(Exit::Refused, codes::OLD_RELEASE, message)
-            .hint("update synod on that machine, restart the node, and try again")
-    }
-
     /// Fetches an account proof with `synod_proof`.
     pub fn proof(&self, address: Address) -> Result<ProofView, CallError> {
         self.call("synod_proof", json!([format_address(&address)]))
@@ -275,7 +268,7 @@ impl Node {
         self.call("synod_estimate_gas", json!([request]))
     }
 
-    /// Calls `synod_failed_calls`, which nodes up to 0.7.0 do not have.
+    /// Calls `synod_failed_calls`.
     pub fn failed_calls(&self, cursor: Option<&str>) -> Result<synod_api::types::FailedCallsPage, CallError> {
         self.call("synod_failed_calls", json!([cursor]))
     }

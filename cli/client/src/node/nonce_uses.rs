@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
-use synod_api::types::{ErrorCode, NonceUse, NonceUsesPage};
+use synod_api::types::{NonceUse, NonceUsesPage};
 use synod_types::Address;
 use synod_types::address::format_address;
 
@@ -17,9 +17,8 @@ impl Node {
     /// Finds the executed transactions that have used `nonces` of `sender`, with `synod_nonce_uses`. The results are in
     /// ascending order, and name each requested nonce at most once.
     ///
-    /// Splits long requests, omits the nonces that the node cannot explain, and returns `None` if the node lacks the
-    /// method (0.8.0).
-    pub fn nonce_uses(&self, sender: Address, nonces: &[u64]) -> Result<Option<Vec<NonceUse>>, CallError> {
+    /// Splits long requests, and omits the nonces that the node cannot explain.
+    pub fn nonce_uses(&self, sender: Address, nonces: &[u64]) -> Result<Vec<NonceUse>, CallError> {
         let nonces = Vec::from_iter(BTreeSet::from_iter(nonces.iter().copied()));
         let mut found = BTreeMap::new();
         let mut empty_pages = 0;
@@ -28,12 +27,7 @@ impl Node {
             let mut cursor = None;
             loop {
                 let params = json!([format_address(&sender), wanted, cursor]);
-                let page: NonceUsesPage = match self.call("synod_nonce_uses", params) {
-                    Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => {
-                        return Ok(None);
-                    }
-                    page => page?,
-                };
+                let page: NonceUsesPage = self.call("synod_nonce_uses", params)?;
                 let found_before = found.len();
                 for item in page.items {
                     if wanted.remove(&item.nonce) {
@@ -49,6 +43,6 @@ impl Node {
                 }
             }
         }
-        Ok(Some(found.into_values().collect()))
+        Ok(found.into_values().collect())
     }
 }

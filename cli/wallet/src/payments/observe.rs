@@ -26,10 +26,8 @@ use crate::session::has_committee;
 use crate::session::pages::{PAGE, Pages};
 use crate::tokens::effect;
 
-/// The number of entries per page when searching an account's history for the transaction that used a nonce.
-/// At most `SEARCHED_PAGES` pages are read.
+/// The smallest number of entries that a search requests per page of an account's history.
 const SEARCH_PAGE: u32 = 200;
-const SEARCHED_PAGES: usize = 500;
 /// The maximum number of transactions that are fetched and verified in one batch.
 const LOOKUP_BATCH_SIZE: usize = 5_000;
 /// The maximum number of transactions in a small lookup. A small lookup fetches the transactions by id
@@ -297,7 +295,7 @@ impl AccountReader<'_> {
             return Ok(());
         }
         let nonces = Vec::from_iter(self.missing.iter().copied());
-        let Some(uses) = self.node.nonce_uses(self.sender, &nonces)? else { return self.search_history() };
+        let uses = self.node.nonce_uses(self.sender, &nonces)?;
         // A proof covers many transactions of a block at once, which is cheaper than a lookup for each id.
         if self.node.verifies_responses() && uses.len() > SMALL_LOOKUP_LIMIT {
             let settled_height = self.status()?.settled_height;
@@ -354,25 +352,6 @@ impl AccountReader<'_> {
                     .insert(authorization.nonce, Inclusion { call, succeeded: true, ..carrier });
             }
         }
-    }
-
-    /// Searches the account's history, newest first, on a node of release 0.8.0, which has no lookup by nonce.
-    fn search_history(&mut self) -> Result<(), CallError> {
-        let mut pages = Pages::new(self.node, self.sender, HistoryKinds::Transactions, None);
-        for _ in 0..SEARCHED_PAGES {
-            let Some(lowest) = self.missing.first().copied() else { break };
-            let Some(ids) = self.next_sent_ids(&mut pages)? else { break };
-            let views = self.node.transactions(&ids)?;
-            let nonces: Vec<_> =
-                views.iter().filter_map(|view| Some((self.nonce_in(view)?, view.id))).collect();
-            let wanted: Vec<_> =
-                nonces.iter().filter(|(nonce, _)| self.missing.contains(nonce)).map(|(_, id)| *id).collect();
-            self.record(self.node.checked_transactions(&wanted)?)?;
-            if nonces.iter().any(|(nonce, _)| *nonce < lowest) {
-                break;
-            }
-        }
-        Ok(())
     }
 
     /// Adds each executed transaction in `views` to the report, if its nonce is still being searched for.
@@ -550,8 +529,9 @@ impl AccountReader<'_> {
         }
         let is_proven = self.proven_account()?.is_some();
         if !is_proven {
-            let mut pages = Pages::new(self.node, self.sender, HistoryKinds::Transactions, None);
-            ids.extend(self.next_sent_ids(&mut pages)?.unwrap_or_default());
+            let newest = self.node.history(self.sender, None, SEARCH_PAGE, HistoryKinds::Transactions)?;
+            let sent = newest.items.iter().filter(|item| item.sender == Some(self.sender));
+            ids.extend(sent.filter_map(|item| item.id));
         }
         for Checked { value, check } in self.node.checked_transactions(&ids)? {
             match self.nonce_in(&value) {
@@ -602,14 +582,6 @@ impl AccountReader<'_> {
     fn status(&mut self) -> Result<&StatusView, CallError> {
         let status = self.status.take().map_or_else(|| self.node.status(), Ok)?;
         Ok(self.status.insert(status))
-    }
-
-    /// Reads the next page of the account's history, and returns the ids of the transactions that the account
-    /// sent. Returns `None` after the last page.
-    fn next_sent_ids(&self, pages: &mut Pages<'_>) -> Result<Option<Vec<TransactionId>>, CallError> {
-        let Some(page) = pages.next(SEARCH_PAGE)? else { return Ok(None) };
-        let sent = page.items.iter().filter(|item| item.sender == Some(self.sender));
-        Ok(Some(sent.filter_map(|item| item.id).collect()))
     }
 
     fn nonce_in(&self, view: &TransactionStatusView) -> Option<u64> {

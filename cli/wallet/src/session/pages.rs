@@ -1,6 +1,6 @@
 //! Reads an account's history page by page, newest first.
 
-use synod_api::types::{ErrorCode, HistoryKinds, HistoryPage};
+use synod_api::types::{HistoryKinds, HistoryPage};
 use synod_client::node::{CallError, Node};
 use synod_types::{Address, Height, U256};
 
@@ -44,17 +44,7 @@ impl<'a> Pages<'a> {
         if self.has_ended {
             return Ok(None);
         }
-        let page = match self.node.history(self.address, self.cursor.as_deref(), limit, self.kinds) {
-            // Without a cursor, `kinds` is the only parameter that a node can find malformed.
-            Err(CallError::Refused(refusal))
-                if refusal.code == ErrorCode::Malformed
-                    && self.cursor.is_none()
-                    && self.kinds != HistoryKinds::Transactions =>
-            {
-                return Err(CallError::Denied(self.node.old_release_failure()));
-            }
-            page => page?,
-        };
+        let page = self.node.history(self.address, self.cursor.as_deref(), limit, self.kinds)?;
         self.has_ended = page.next_cursor.is_none() || page.next_cursor == self.cursor;
         self.cursor.clone_from(&page.next_cursor);
         Ok(Some(page))

@@ -13,9 +13,9 @@ use std::path::{Path, PathBuf};
 use alloy_dyn_abi::{DynSolType, DynSolValue};
 use serde::Serialize;
 use synod_api::codes;
-use synod_api::types::{BlockReference, CallRequest, ErrorCode, HistoryKind, HistoryKinds};
+use synod_api::types::{BlockReference, CallRequest, HistoryKinds};
 use synod_client::failure::{Exit, Failure, Outcome};
-use synod_client::node::{CallError, Node};
+use synod_client::node::Node;
 use synod_files::write::{Existing, write_private};
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes, U256};
@@ -24,7 +24,7 @@ use crate::home::network::{Pin, proven_folder};
 use crate::home::{Home, create_private_directory};
 use crate::names::{Account, Name, Names};
 use crate::session::Session;
-use crate::session::pages::{PAGE, Pages};
+use crate::session::pages::PAGE;
 use crate::session::query_budget;
 use crate::text::amount::{Units, decimal, is_coin_unit};
 use crate::text::{count, escape_and_quote, escape_and_truncate};
@@ -409,30 +409,12 @@ fn recently_transferred_tokens(session: &Session, holder: Address) -> Outcome<Ve
     let mut tokens = BTreeSet::new();
     let mut cursor = None;
     for _ in 0..SEARCHED_PAGES {
-        let page = match session.node.history(holder, cursor.as_deref(), PAGE, HistoryKinds::DistinctTokens) {
-            Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Malformed => {
-                return tokens_in_listed_transfers(session, holder);
-            }
-            page => page?,
-        };
+        let page = session.node.history(holder, cursor.as_deref(), PAGE, HistoryKinds::DistinctTokens)?;
         tokens.extend(page.items.iter().filter_map(|item| item.token));
         cursor = page.next_cursor;
         if cursor.is_none() {
             break;
         }
-    }
-    Ok(tokens.into_iter().collect())
-}
-
-/// Finds the tokens by reading every recent transfer, because a node of release 0.8.0 cannot list distinct tokens.
-fn tokens_in_listed_transfers(session: &Session, holder: Address) -> Outcome<Vec<Address>> {
-    let mut pages = Pages::new(&session.node, holder, HistoryKinds::Tokens, None);
-    let mut tokens = BTreeSet::new();
-    for _ in 0..SEARCHED_PAGES {
-        let Some(page) = pages.next(PAGE)? else { break };
-        tokens.extend(
-            page.items.iter().filter(|item| item.kind == HistoryKind::Token).filter_map(|item| item.token),
-        );
     }
     Ok(tokens.into_iter().collect())
 }
