@@ -243,8 +243,8 @@ impl<'a> Members<'a> {
     /// Returns true if this node can tell which committee members are offline.
     ///
     /// A member can always tell, from its own connections. A follower (non-voting node) may be connected to
-    /// only one member, so it needs the members to report their connections. Older releases do not send those
-    /// reports. Without them, a follower knows only that too many of its own peers are unable to vote.
+    /// only one member, so it needs the members to report their connections. Until those reports
+    /// arrive, a follower knows only that too many of its own peers are unable to vote.
     fn knows_who_is_offline(&self) -> bool {
         let members = &self.view.members;
         let mut heard = members.iter().filter(|member| member.connected).peekable();

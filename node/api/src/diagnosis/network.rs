@@ -278,7 +278,7 @@ fn link<'a>(node: &'a StatusView, peer: &StatusView) -> Option<&'a LinkView> {
 }
 
 /// Returns a health warning about running nodes that should be connected to each other but are not. Nodes
-/// whose status lists no peer links are skipped, because they are still starting or run an older release.
+/// whose status lists no peer links are skipped, because they are still starting.
 fn diagnose_partition(answers: &[&StatusView]) -> Option<Concern> {
     let nodes: Vec<&StatusView> = answers.iter().copied().filter(|node| !node.links.is_empty()).collect();
     let pairs =

@@ -31,7 +31,6 @@ pub struct AccountView {
     #[serde(with = "text")]
     pub pending_in: U256,
     /// The Keccak-256 hash of the account's code, if the account is a contract.
-    #[serde(default)]
     pub code_hash: Option<B256>,
     /// The height of the block at which the account was read.
     pub height: Height,
@@ -154,7 +153,6 @@ pub struct HistoryPage {
     pub height: Height,
     /// The height up to which the node has pruned blocks, or 0 if it has pruned none. The history omits
     /// transactions in pruned blocks.
-    #[serde(default)]
     pub base_height: Height,
 }
 

@@ -18,8 +18,7 @@ pub struct CertificateView {
     pub position: Position,
     /// The indexes of the committee members that signed the certificate.
     pub signers: Vec<u8>,
-    /// The names of the `signers` in the committee of the certificate's epoch, in the same order. Releases up to
-    /// 0.8.0 omit them.
+    /// The names of the `signers` in the committee of the certificate's epoch, in the same order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub signer_names: Vec<String>,
     /// The number of signatures that a certificate needs.
@@ -62,11 +61,9 @@ pub struct ReadinessView {
     /// The members that are proven to be Byzantine, by evidence from this epoch or an earlier one.
     pub caught: Vec<CaughtView>,
     /// The validator keys with which this node and its peers could vote in the next epoch.
-    #[serde(default)]
     pub candidates: Vec<CandidateView>,
     /// The validator keys that this node or its peers hold, but that have no usable vote journal. Such a key
     /// can vote only after `synod validator rejoin`.
-    #[serde(default)]
     pub without_votes: Vec<PublicKey>,
 }
 
@@ -79,11 +76,9 @@ pub struct CandidateView {
     pub height: Height,
     /// The incarnation (count of rejoins) that the committee must record for this key; with any other value
     /// the node cannot vote. `None` if the node's release does not report it.
-    #[serde(default)]
     pub incarnation: Option<u32>,
     /// The node's current key, if `key` is meant to replace it. The node keeps voting with its current key
     /// while that key is in the committee.
-    #[serde(default)]
     pub replaces: Option<PublicKey>,
 }
 
@@ -105,13 +100,10 @@ pub struct ReadyMemberView {
     /// The height of the member's chain tip.
     pub height: Option<Height>,
     /// The chain rule changes that the member's release can apply.
-    #[serde(default)]
     pub rules: Vec<String>,
     /// The member's connected peers that are not in the committee.
-    #[serde(default)]
     pub followers: Vec<FollowerView>,
     /// True if the member's RPC server and explorer require an access token.
-    #[serde(default)]
     pub has_tokens: bool,
 }
 
@@ -203,7 +195,6 @@ pub struct MemberView {
     pub connected: bool,
     /// True if the member has told this node that its consensus or its execution makes no progress, usually because
     /// its disk hangs. The member counts as absent until it recovers.
-    #[serde(default)]
     pub stalled: bool,
     /// True if the member is this node.
     pub this_node: bool,
@@ -215,10 +206,9 @@ pub struct MemberView {
     pub votes: Option<bool>,
     /// True if the member is connected, but stays behind this node's certified height. Members report their own
     /// heights, so this field is only a warning, and does not affect `votes`.
-    #[serde(default)]
     pub lagging: bool,
     /// The number of seconds by which the member's clock is ahead of this node's; negative if it is behind. `None`
-    /// until the member has reported its clock, which older releases never do.
+    /// until the member has reported its clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_ahead_seconds: Option<i64>,
     /// The reason why the member does not vote. Known only if the member is this node.
@@ -232,7 +222,7 @@ pub struct MemberView {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub addresses: Vec<String>,
     /// The indexes of the members that this member is connected to, without stalled members. `None` until the
-    /// member announces them, which older releases never do.
+    /// member announces them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connected_to: Option<Vec<u8>>,
 }
@@ -283,6 +273,7 @@ pub struct DivergenceView {
     /// A description of the committee's block, such as its hash.
     pub theirs: String,
     /// True if a peer has shown a certificate for another block than this node's final one. The node keeps running.
+    /// Release 0.9.0 omits the field.
     #[serde(default)]
     pub both_final: bool,
     /// The time when the node detected the divergence, in milliseconds since the Unix epoch.

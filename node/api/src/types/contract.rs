@@ -57,7 +57,7 @@ pub struct CallView {
     pub output: Bytes,
     /// A human-readable reason for the failure, as far as it can be decoded without the contract's ABI.
     pub reason: Option<String>,
-    /// The kind of exceptional halt, if the call itself ended with one. Nodes before 0.6.0 do not send it.
+    /// The kind of exceptional halt, if the call itself ended with one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub halt: Option<HaltKind>,
     /// The gas that the call would be charged for.
@@ -105,7 +105,7 @@ pub struct EstimateView {
     pub output: Bytes,
     /// A human-readable reason, if the call fails.
     pub reason: Option<String>,
-    /// The kind of exceptional halt, if the call itself ended with one. Nodes before 0.6.0 do not send it.
+    /// The kind of exceptional halt, if the call itself ended with one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub halt: Option<HaltKind>,
     /// The call's `console.log` messages, if it fails.
@@ -251,21 +251,17 @@ pub struct TracedCall {
     /// The events that this call emitted, excluding those of subcalls. They are discarded from the chain if
     /// the call is reverted.
     pub logs: Vec<LogView>,
-    /// For each of `logs`, the number of direct subcalls that had started before it. Nodes up to 0.6.0 do not
-    /// send it.
-    #[serde(default)]
+    /// For each of `logs`, the number of direct subcalls that had started before it.
     pub log_positions: Vec<u32>,
     /// The account that received the contract's balance, if the contract self-destructed.
     #[serde(with = "text::checksummed::option")]
     pub self_destructed_to: Option<Address>,
     /// The balance in wei that the contract passed on, if it self-destructed.
-    #[serde(default, with = "text::option")]
+    #[serde(with = "text::option")]
     pub self_destructed_value: Option<U256>,
     /// True if the call has no effect, because it or one of its callers failed.
-    #[serde(default)]
     pub undone: bool,
     /// True for a function call to an address without code. Such a call succeeds without doing anything.
-    #[serde(default)]
     pub no_code: bool,
     /// The name of the called precompile, whose input and output are not ABI-encoded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -307,10 +303,8 @@ pub struct TraceView {
     /// The number of calls that were omitted because the trace reached its limit.
     pub omitted: u32,
     /// The index in `calls` of the call in which the failure began, as [`Self::find_cause`] selects it.
-    #[serde(default)]
     pub cause: Option<u32>,
     /// True if some inputs, outputs or events were omitted because the trace reached its size limit.
-    #[serde(default)]
     pub lacks_data: bool,
     /// The inner payments and the `console.log` messages, which [`Self::derive_effects`] computes from `calls`.
     #[serde(flatten)]

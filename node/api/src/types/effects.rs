@@ -17,7 +17,6 @@ pub const MAX_IMPLEMENTATIONS: usize = 3;
 
 /// The inner payments and the `console.log` messages of a transaction.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct TraceEffects {
     /// The payments that contracts made, without those that were undone. Self-destructs come last.
     pub inner_payments: Vec<InnerPayment>,
@@ -56,7 +55,7 @@ pub struct ConsoleMessage {
     pub verified: bool,
 }
 
-/// The `console.log` messages of a simulated call. Nodes up to 0.6.0 send none.
+/// The `console.log` messages of a simulated call.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ConsoleOutput {
@@ -76,8 +75,8 @@ impl ConsoleMessage {
 }
 
 impl TraceView {
-    /// Computes `effects`, and each call's `undone` and `implementations`. Clients call this too, because older
-    /// nodes do not send them.
+    /// Computes `effects`, and each call's `undone` and `implementations`. Clients call this too, because a faulty
+    /// node's values may contradict the calls.
     pub fn derive_effects(&mut self) {
         self.derive_implementations();
         for index in 0..self.calls.len() {

@@ -18,7 +18,6 @@ pub struct StatusView {
     /// The software's version.
     pub version: String,
     /// The commit that the software was built from, if it is known.
-    #[serde(default)]
     pub commit: Option<String>,
     /// The name that the operator gave the node.
     pub name: String,
@@ -31,10 +30,8 @@ pub struct StatusView {
     pub ordering: String,
     /// Protocol-specific state as key-value strings. For example, PBFT reports its view, its primary and what
     /// is certified, and Zab reports its epoch, zxid and phase.
-    #[serde(default)]
     pub facts: BTreeMap<String, String>,
     /// A description of the event that the consensus protocol is waiting for.
-    #[serde(default)]
     pub waits_for: String,
     /// Whether the genesis says that this is a test network.
     pub testnet: bool,
@@ -49,18 +46,13 @@ pub struct StatusView {
     pub settled_height: Height,
     /// The number of times that a reorganisation reverted settled (deeply confirmed) blocks since the node
     /// started (rule POW-14).
-    #[serde(default)]
     pub settled_reversals: u64,
     /// The height above which this node has all blocks. It is the height of the snapshot that the node
     /// started from or of the last pruned block, and otherwise 0.
-    #[serde(default)]
     pub base_height: Height,
-    /// The lowest height whose state the node can serve. `null` from earlier releases, which keep the state
-    /// of only the last few hundred blocks.
-    #[serde(default)]
+    /// The lowest height whose state the node can serve. `null` until the node has opened its ledger.
     pub state_height: Option<Height>,
     /// The height of the newest state snapshot that the node offers to peers.
-    #[serde(default)]
     pub snapshot_height: Option<Height>,
     /// The base fee of the newest block, in wei per unit of gas.
     #[serde(with = "text")]
@@ -70,16 +62,14 @@ pub struct StatusView {
     /// How many peers are connected.
     pub peers: u32,
     /// The number of peers listed in the node's configuration.
-    #[serde(default)]
     pub configured_peers: u32,
     /// True if the node has no connected peer, although it has had peers or has peers configured. See
     /// [`StatusView::isolation`].
-    #[serde(default)]
     pub isolated: bool,
     /// The reorganisations of the last day that dropped this node's blocks, settled blocks or transactions, newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reorganisations: Vec<ReorganisationView>,
-    /// Information on whether the node and its peers can reach each other. Earlier releases omit it.
+    /// Information on whether the node and its peers can reach each other.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reach: Option<ReachView>,
     /// The size of the mempool.
@@ -93,7 +83,6 @@ pub struct StatusView {
     /// True if the node is ready to process transactions.
     pub ready: bool,
     /// The reason why the node is not ready.
-    #[serde(default)]
     pub reason: Option<String>,
     /// The node's current and imminent problems, most severe first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -101,16 +90,14 @@ pub struct StatusView {
     /// Recent link statistics for each peer that is connected or should be.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<LinkView>,
-    /// The node's clock at the time of the response. 0 from older releases.
-    #[serde(default)]
+    /// The node's clock at the time of the response.
     pub clock: UnixMillis,
     /// True if the node requires an access token.
-    #[serde(default)]
     pub tokens: bool,
-    /// The clock offset of a test network. Other networks and earlier releases omit it.
+    /// The clock offset of a test network. Other networks omit it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test_time: Option<TestTimeView>,
-    /// The cache of the state. Releases before 0.7.0 omit it, and so does a node that has not opened its ledger.
+    /// The cache of the state. A node that has not opened its ledger omits it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cache: Option<CacheView>,
 }
@@ -130,8 +117,7 @@ pub struct CacheView {
     pub buckets_written: u64,
     /// The number of pages that were read from disk because they were not cached.
     pub pages_missed: u64,
-    /// The memory of the node's machine or container when the node started, in bytes. Releases before 0.8.0 omit it,
-    /// and so does a node whose system does not report it.
+    /// The memory of the node's machine or container when the node started, in bytes, if the system reports it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_limit_bytes: Option<u64>,
     /// The number of entries in the state at the last checkpoint, such as accounts, records of payment names and storage
@@ -175,8 +161,7 @@ impl StatusView {
         self.facts.contains_key(Self::EXTERNAL_MINER)
     }
 
-    /// Returns a warning if the node is isolated from its peers. Releases up to 0.4.0 do not report
-    /// isolation, so it is also derived from the peer counts.
+    /// Returns a warning if the node is isolated from its peers.
     pub fn isolation(&self) -> Option<Concern> {
         of_isolation(&self.peer_facts())
     }
@@ -211,7 +196,7 @@ impl StatusView {
     }
 
     /// Returns the height up to which a peer is known to have a proof-of-work node's chain. Returns `None` if the
-    /// node has no peer or needs none, or if its release does not report that height.
+    /// node has no peer or needs none, or does not report that height.
     pub fn shared_height(&self) -> Option<Height> {
         if self.peers == 0 || self.facts.contains_key(Self::SOLO) {
             return None;
@@ -224,7 +209,7 @@ impl StatusView {
     pub const SETTLED_BY_WORK: &str = "settled_by_work_height";
 
     /// Returns the height of the last block that has both the settled depth and enough work on top. The node has
-    /// settled any later blocks only by time. Returns `None` under a committee, and for older releases.
+    /// settled any later blocks only by time. Returns `None` under a committee.
     pub fn settled_by_work_height(&self) -> Option<Height> {
         self.height_fact(Self::SETTLED_BY_WORK)
     }
@@ -240,7 +225,7 @@ impl StatusView {
     }
 
     /// Returns the height of the heaviest chain whose headers a peer has sent to a proof-of-work node. Unlike the
-    /// heights that peers report, it is proven. Returns `None` for older releases.
+    /// heights that peers report, it is proven. Returns `None` under a committee.
     pub fn proven_height(&self) -> Option<Height> {
         self.height_fact("proven_height")
     }
@@ -327,7 +312,6 @@ pub struct MiningView {
     /// The total hashes per second of all threads.
     pub hash_rate: u64,
     /// The hashes per second of each thread.
-    #[serde(default)]
     pub hash_rates: Vec<u64>,
     /// Expected hashes for a block at the current target, as a decimal string.
     #[serde(with = "text")]
@@ -367,7 +351,6 @@ pub struct FeesView {
     /// The gas usage per second of chain time at which the base fee stays constant.
     pub gas_target_per_second: u64,
     /// The EVM fork of the next block, which determines the gas cost of call data and code.
-    #[serde(default)]
     pub fork: synod_types::ForkName,
     /// The highest gas limit of one transaction, if the network has a cap below that of a block.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -28,7 +28,6 @@ pub struct PeerView {
 
 /// Statistics of the link to a peer over the last 30 seconds, used by `synod doctor`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(default)]
 pub struct LinkView {
     /// The peer's libp2p id.
     pub peer_id: String,
@@ -60,7 +59,6 @@ pub struct LinkView {
 
 /// Information on whether a node and its peers can reach each other.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(default)]
 pub struct ReachView {
     /// The addresses on which the node listens for peers.
     pub listen: Vec<SocketAddr>,
@@ -75,8 +73,7 @@ pub struct ReachView {
     pub reachable_peers: Option<usize>,
     /// The number of current connections that this node dialled.
     pub outbound_peers: usize,
-    /// The number of connected peers that dialled this node from a public address. `null` from releases up to
-    /// 0.4.0.
+    /// The number of connected peers that dialled this node from a public address.
     pub public_inbound_peers: Option<usize>,
     /// The state of the NAT between the node and the internet, or `null` if no NAT was detected.
     pub nat: Option<NatView>,

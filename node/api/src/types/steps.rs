@@ -32,8 +32,7 @@ struct OpenCall {
 }
 
 impl TraceView {
-    /// Returns all steps in the order of execution. If an older node sent no `log_positions`, a call's events
-    /// follow its subcalls.
+    /// Returns all steps in the order of execution. Events without an entry in `log_positions` follow the subcalls.
     pub fn steps(&self) -> Vec<TraceStep> {
         let mut steps = Vec::new();
         let mut open: Vec<OpenCall> = Vec::new();
