@@ -159,7 +159,7 @@ pub(super) struct Timeouts {
     /// The idle time after which a keep-alive frame is sent.
     pub(super) alive: Duration,
     /// The time without any incoming data after which a connection counts as dead. It must be well above the
-    /// keep-alive interval of release 0.5.0, which is 5 s outside test networks.
+    /// peer's keep-alive interval.
     pub(super) dead: Duration,
     /// How long the direct stream of a live connection may make no progress in either direction.
     pub(super) stalled: Duration,

@@ -367,7 +367,7 @@ impl Driver {
             let time_limit = self.limits.request_timeout;
             self.turned_away.spawn(async move { drop(request::reply_busy(stream, time_limit).await) });
         }
-        // Honest members of release 0.6.0 exceed their slots, and a ban would cut off their votes.
+        // A member is never penalised here (P2P-5). Its requests pile up during a pause, and a ban would cut off its votes.
         if reason == NoSlot::OwnLimit && !link.is_trusted() && !link.take_excess_request_token() {
             self.penalise(link.name, Demerit::Eager.points(), Demerit::Eager.label());
         }

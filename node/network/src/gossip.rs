@@ -35,14 +35,9 @@ const ENVELOPE: usize = KIB;
 /// The maximum number of gossip messages queued for one peer. Messages expire within seconds, so only a peer
 /// that stops reading reaches the limit.
 const QUEUE: usize = 256;
-/// The maximum number of message ids that the node advertises or requests at once. Release 0.6.0 stops reading gossip
-/// after more than about 480. It also penalises every advertised message that does not arrive, so the messages must
-/// fit into the queue together with the relayed ones.
+/// The maximum number of message ids that the node advertises or requests at once. A peer penalises advertised messages
+/// that do not arrive, so they must fit into the queue together with the relayed ones.
 pub(super) const IDS_SENT: usize = QUEUE / 2;
-/// The maximum number of message ids that release 0.6.0 sends at once.
-const IDS_ACCEPTED: usize = 5_000;
-/// The size of an encoded message id.
-const ID_BYTES: usize = 34;
 /// The time within which a peer must deliver an advertised message that the node has requested.
 const DELIVERY_TIME: Duration = Duration::from_secs(3);
 
@@ -101,7 +96,6 @@ fn configuration(genesis: &B256, testnet: bool) -> Result<Config, String> {
         .max_transmit_size(largest + 64 * KIB)
         .max_publish_messages(64)
         .max_control_messages_sent(IDS_SENT)
-        .max_control_message_size(IDS_ACCEPTED * ID_BYTES + ENVELOPE)
         .iwant_followup_time(DELIVERY_TIME)
         .connection_handler_queue_len(QUEUE);
     for topic in Topic::ALL {

@@ -1,8 +1,7 @@
 //! Keeps this node's requests to one peer within the limits that the peer enforces (P2P-5).
 //!
-//! A peer serves [`REQUEST_SLOTS`] requests of this node at once, and limits their rate. Release 0.6.0 penalises
-//! every request beyond those limits, even a member's, so the limits are part of the wire protocol. Every request
-//! therefore waits for a [`Turn`].
+//! A peer serves [`REQUEST_SLOTS`] requests of this node at once, and limits their rate. It may penalise
+//! requests beyond those limits, so the limits are part of the wire protocol. Every request therefore waits for a [`Turn`].
 //!
 //! Each [`Lane`] has one request in flight. Only two lanes carry long downloads from a running peer, so a slot always
 //! remains for small queries, and a flood of one kind of request cannot crowd out the other kinds.

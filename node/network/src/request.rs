@@ -137,8 +137,8 @@ impl Serving {
             self.link.record_stall_notice(StallNotice::from_bytes(&data)?);
             return Some(Bytes::new());
         }
-        // Peers count the responses to these requests before a member stops or the committee changes. Release 0.7.0
-        // gets no stall notice, and would otherwise approve a step that halts the chain.
+        // Peers count the responses to these requests before a member stops or the committee changes. If a stalled
+        // node responded, they could approve a step that halts the chain.
         let is_roll_call = matches!(self.subject, Subject::Seats | Subject::Readiness);
         if is_roll_call && self.services.is_stalled.load(Ordering::Relaxed) {
             return None;

@@ -1,6 +1,4 @@
 //! A probe request for padding, with which a download measures how fast a peer can send.
-//!
-//! Older releases treat it like any other probe, and send an empty response.
 
 use alloy_primitives::Bytes;
 

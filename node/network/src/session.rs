@@ -114,8 +114,7 @@ impl Session {
             return Ok((theirs, outcome));
         }
         self.admitted.send(self.link.name).await.map_err(|_| End::Shutdown)?;
-        // Votes must not depend on gossip. Release 0.5.0 sends no subscriptions while it holds a dead connection
-        // to this node.
+        // Votes must not depend on gossip.
         let _ = timeout(self.clocks.subscriptions, self.link.wait_until_subscribed()).await;
         Ok((theirs, outcome))
     }

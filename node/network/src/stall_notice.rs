@@ -2,8 +2,6 @@
 //!
 //! A notice speaks only for its sender, is never relayed, and ends with its connection. It changes only what the
 //! receiver reports. Closing the connection instead would turn a few slow syncs into an outage.
-//!
-//! Each notice is a request of its own kind, because release 0.7.0 penalises a direct message that it cannot decode.
 
 use alloy_primitives::Bytes;
 use serde::{Deserialize, Serialize};

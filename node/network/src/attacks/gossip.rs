@@ -51,7 +51,7 @@ pub(super) fn prune(topic: &str, backoff: u64) -> Vec<u8> {
     field(3, &field(4, &[field(1, topic.as_bytes()), number_field(3, backoff)].concat()))
 }
 
-pub(crate) fn ihave(topic: &str, ids: &[[u8; 32]]) -> Vec<u8> {
+pub(super) fn ihave(topic: &str, ids: &[[u8; 32]]) -> Vec<u8> {
     let ids = ids.iter().flat_map(|id| field(2, id));
     field(3, &field(1, &field(1, topic.as_bytes()).into_iter().chain(ids).collect::<Vec<_>>()))
 }
@@ -174,11 +174,11 @@ async fn p2p_1_floods_of_ihave_and_iwant_are_bounded() {
 }
 
 #[tokio::test]
-async fn p2p_2_gossip_continues_after_the_largest_advertisement_of_release_0_6_0() {
+async fn p2p_2_gossip_continues_after_the_largest_honest_advertisement() {
     let mut victim = Victim::new().await;
     let mut raw = RawGossiper::joined(&mut victim).await;
     let transactions = topic(Topic::Transactions);
-    let ids = vec![[7; 32]; 5_000];
+    let ids = [[7; 32]; crate::gossip::IDS_SENT];
     for frame in [ihave(&transactions, &ids), iwant(&ids), publish(&transactions, b"later")] {
         assert!(raw.rpc(&frame).await);
     }

@@ -8,7 +8,7 @@
 
 mod direct;
 mod flood;
-pub(crate) mod gossip;
+mod gossip;
 mod layers;
 mod requests;
 mod unusual_peers;

@@ -7,7 +7,7 @@
 //! determines which addresses may be shared with which peers.
 //!
 //! A peer that rejects the request is not advertised, and loses its outbound slot. This keeps committee
-//! members, nodes behind a test network's proxies, and older releases out of the exchange.
+//! members and nodes behind a test network's proxies out of the exchange.
 
 mod address;
 mod book;

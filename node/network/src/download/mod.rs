@@ -162,8 +162,8 @@ async fn take_sample(network: &Network, peer: PeerName, bytes: usize) -> Sample 
     .await
     {
         Ok(Ok(padding)) if !padding.data.is_empty() => Sample::InTime,
-        // A peer that this node may only sync from cannot be probed either.
-        Ok(Ok(_) | Err(RequestError::Unsupported | RequestError::NotConnected)) => Sample::Unsupported,
-        Ok(Err(_)) | Err(_) => Sample::Late(progress.received()),
+        // A peer that this node may only sync from cannot be probed.
+        Ok(Err(RequestError::NotConnected)) => Sample::Unsupported,
+        Ok(_) | Err(_) => Sample::Late(progress.received()),
     }
 }

@@ -9,12 +9,12 @@
 //! 2. **Race.** The challenger gets the request too. After a few seconds, the request that would finish later is
 //!    cancelled. A race is expensive, because the loser may already have sent 256 KiB.
 //!
-//! A challenger goes straight to the race if its release sends no samples, or if the leader is almost silent.
+//! A challenger goes straight to the race if this node may only sync from it, or if the leader is almost silent.
 //!
 //! A peer that sends ever more slowly always seems about to finish. A request therefore escapes a challenge, or wins a
 //! race, on its apparent time left only until that time has clearly passed. Afterwards only its rate counts.
 //!
-//! A steadily slow peer delays a download by about ten seconds. A peer that sends no samples races about once a
+//! A steadily slow peer delays a download by about ten seconds. A peer that cannot be sampled races about once a
 //! minute.
 
 use std::collections::VecDeque;
@@ -38,8 +38,7 @@ const SAMPLE_SPAN: Duration = Duration::from_secs(3);
 /// A leader below this rate, in bytes per second, is challenged without a sample.
 const ALMOST_SILENT: f64 = 1_000.0;
 const RACE_TIME: Duration = Duration::from_secs(4);
-/// A race lasts this long if one side has shown no progress. Older releases send frames of 60 KiB, which become
-/// visible only as a whole.
+/// A race lasts this long if one side has shown no progress.
 const LONGEST_RACE: Duration = Duration::from_secs(10);
 /// The period over which the leader's rate is measured.
 const WINDOW: Duration = LONGEST_RACE;

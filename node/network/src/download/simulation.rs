@@ -15,7 +15,8 @@ const CHUNK: usize = 1 << 20;
 #[derive(Default)]
 struct Server {
     rate: usize,
-    is_old: bool,
+    /// True if the node may only sync from this server, and so cannot request a sample.
+    is_sync_only: bool,
     /// If set, the server slows down so that its response always seems to need this many more seconds.
     taper_seconds: Option<usize>,
     /// The bytes of the request that have not arrived yet.
@@ -67,8 +68,8 @@ impl Server {
 }
 
 impl World {
-    fn new(own_rate: usize, rates: &[usize], is_old: bool) -> Self {
-        let servers = rates.iter().map(|&rate| Server { rate, is_old, ..Server::default() }).collect();
+    fn new(own_rate: usize, rates: &[usize], is_sync_only: bool) -> Self {
+        let servers = rates.iter().map(|&rate| Server { rate, is_sync_only, ..Server::default() }).collect();
         Self { servers, own_rate, request_length: 0, speeds: Speeds::default(), now: Instant::now() }
     }
 
@@ -126,7 +127,7 @@ impl World {
             }
             Some(Action::Sample(peer, bytes)) => {
                 let server = &mut self.servers[index_of(peer)];
-                let length = if server.is_old { 0 } else { bytes };
+                let length = if server.is_sync_only { 0 } else { bytes };
                 server.sample =
                     Some((Transferred { length, ..Transferred::default() }, self.now + SAMPLE_TIME));
             }
@@ -180,14 +181,14 @@ fn index_of(peer: PeerName) -> usize {
 
 #[test]
 fn p2p_9_a_slow_link_of_this_node_is_mostly_used_for_the_download() {
-    for is_old in [false, true] {
+    for is_sync_only in [false, true] {
         for peers in [1, 2, 4, 16] {
             for (count, length) in [(1, CHUNK / 2), (8, CHUNK), (2, 4 * CHUNK), (50, CHUNK / 8)] {
-                let time = World::new(SLOW, &vec![FAST; peers], is_old).time_of(count, length);
+                let time = World::new(SLOW, &vec![FAST; peers], is_sync_only).time_of(count, length);
                 let share = (count * length) as f64 / SLOW as f64 / time.as_secs_f64();
                 assert!(
                     share > 0.55,
-                    "{share:.2} of the link: {peers} peers, {count} × {length}, old: {is_old}"
+                    "{share:.2} of the link: {peers} peers, {count} × {length}, sync only: {is_sync_only}"
                 );
             }
         }
@@ -209,18 +210,18 @@ fn p2p_9_slow_and_silent_peers_hold_up_a_fast_peer_only_briefly() {
 
 #[test]
 fn p2p_9_a_trickling_peer_does_not_hold_up_a_peer_that_is_slow_too() {
-    for is_old in [false, true] {
-        let time = World::new(SLOW, &[500, 2_000, FAST], is_old).time_of(2, CHUNK);
+    for is_sync_only in [false, true] {
+        let time = World::new(SLOW, &[500, 2_000, FAST], is_sync_only).time_of(2, CHUNK);
         assert!(time.as_secs() < (2 * 2 * CHUNK / SLOW) as u64, "{time:?}");
     }
 }
 
 #[test]
 fn p2p_9_a_peer_that_always_seems_almost_done_is_trusted_only_once() {
-    for is_old in [false, true] {
+    for is_sync_only in [false, true] {
         for (fast_rate, allowed_seconds) in [(FAST, 12), (CHUNK / 4, 64)] {
             for taper_seconds in [2, 4, 6, 12] {
-                let mut world = World::new(FAST, &[0, fast_rate], is_old);
+                let mut world = World::new(FAST, &[0, fast_rate], is_sync_only);
                 world.servers[0].taper_seconds = Some(taper_seconds);
                 let time = world.time_of(1, 4 * CHUNK);
                 assert!(

@@ -3,8 +3,7 @@
 use tokio::task::JoinSet;
 
 use super::*;
-use crate::config::{KIB, REQUEST_SLOTS};
-use crate::gossip::IDS_SENT;
+use crate::config::REQUEST_SLOTS;
 
 /// A server, its metrics, and a client that the server does not trust.
 async fn server_and_client(limits: NetworkLimits) -> (Node, Registry, Node) {
@@ -175,10 +174,4 @@ async fn p2p_5_the_requests_that_pile_up_during_a_pause_cost_no_penalty_but_a_fl
         }
     };
     timeout(DEADLINE, flood).await.unwrap();
-}
-
-#[test]
-fn p2p_2_an_advertisement_fits_into_the_control_limit_of_release_0_6_0() {
-    let topic = Topic::Transactions.topic(&GENESIS).hash().into_string();
-    assert!(crate::attacks::gossip::ihave(&topic, &[[0; 32]; IDS_SENT]).len() <= 16 * KIB);
 }

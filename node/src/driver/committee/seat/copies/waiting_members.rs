@@ -1,15 +1,14 @@
 //! Finds out which other members wait with a copied vote journal.
 //!
 //! Such a member does not vote, like one that has lost its journal, but it needs different advice. The request is empty,
-//! and the response is one byte, which is 1 if the member waits. Members of release 0.8.0 never wait, and do not support
-//! the request.
+//! and the response is one byte, which is 1 if the member waits.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use alloy_primitives::Bytes;
-use synod_network::{Network, PeerName, RequestError, Subject};
+use synod_network::{Network, PeerName, Subject};
 use synod_types::PublicKey;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -58,11 +57,9 @@ pub(in crate::driver::committee) async fn request_is_waiting(
     network: &Network,
     peer: PeerName,
 ) -> Option<bool> {
-    match timeout(TIMEOUT, network.request_about(peer, Subject::Waiting, Bytes::new())).await.ok()? {
-        Ok(bytes) => Some(bytes == response(true)),
-        Err(RequestError::Unsupported) => Some(false),
-        Err(_) => None,
-    }
+    let request = network.request_about(peer, Subject::Waiting, Bytes::new());
+    let bytes = timeout(TIMEOUT, request).await.ok()?.ok()?;
+    Some(bytes == response(true))
 }
 
 /// Returns each connected peer that has proved that it holds a member's key, with that key.
