@@ -51,7 +51,7 @@ const WARNING_PAUSE: Duration = Duration::from_secs(60);
 
 /// The reason why a connection is rejected.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Refusal {
+pub(super) enum DenialReason {
     #[error("the peer is temporarily banned for misbehaviour")]
     Banned,
     #[error("the peer already holds {PER_PEER} connections")]
@@ -84,7 +84,7 @@ pub(super) struct Gate {
     memory: MemoryGuard,
     /// The peer of each established inbound connection.
     inbound_peers: HashMap<ConnectionId, PeerId>,
-    warned_at: HashMap<Discriminant<Refusal>, Instant>,
+    warned_at: HashMap<Discriminant<DenialReason>, Instant>,
     banned: HashMap<PeerId, Instant>,
     /// Inbound connections that are in the handshake.
     pending: HashMap<ConnectionId, Subnet>,
@@ -133,14 +133,16 @@ impl Gate {
 
     fn admit(&mut self, peer: PeerId, connection: ConnectionId) -> Result<(), ConnectionDenied> {
         if self.banned.get(&peer).is_some_and(|end| *end > Instant::now()) {
-            return Err(ConnectionDenied::new(Refusal::Banned));
+            return Err(ConnectionDenied::new(DenialReason::Banned));
         }
         if !self.reserved.contains(&peer) && self.memory.is_exceeded() {
-            return Err(self.reject(peer, Refusal::Memory { limit_mib: self.memory.limit_bytes() >> 20 }));
+            return Err(
+                self.reject(peer, DenialReason::Memory { limit_mib: self.memory.limit_bytes() >> 20 })
+            );
         }
         let held = self.established.entry(peer).or_default();
         if held.len() >= PER_PEER {
-            return Err(ConnectionDenied::new(Refusal::PerPeer));
+            return Err(ConnectionDenied::new(DenialReason::PerPeer));
         }
         held.insert(connection);
         Ok(())
@@ -155,10 +157,10 @@ impl Gate {
             return Ok(());
         };
         if !matches!(subnet, Subnet::Private(_)) && !self.take_subnet_token(subnet, Instant::now()) {
-            return Err(ConnectionDenied::new(Refusal::TooFast));
+            return Err(ConnectionDenied::new(DenialReason::TooFast));
         }
         if self.pending.values().filter(|other| **other == subnet).count() >= HANDSHAKES {
-            return Err(ConnectionDenied::new(Refusal::TooFast));
+            return Err(ConnectionDenied::new(DenialReason::TooFast));
         }
         self.pending.insert(connection, subnet);
         Ok(())
@@ -174,7 +176,7 @@ impl Gate {
             |subnet: &Subnet| !matches!(subnet, Subnet::Private(_)) && !self.reserved.contains(&peer);
         let Some(subnet) = self.pending.remove(&connection).filter(counts) else { return Ok(()) };
         if self.inbound.values().filter(|other| **other == subnet).count() >= self.per_subnet {
-            return Err(self.reject(peer, Refusal::PerSubnet));
+            return Err(self.reject(peer, DenialReason::PerSubnet));
         }
         self.inbound.insert(connection, subnet);
         Ok(())
@@ -184,14 +186,14 @@ impl Gate {
         // Counted each time, because a connected peer may turn out to be a member.
         let untrusted = self.inbound_peers.values().filter(|other| !self.reserved.contains(other)).count();
         if untrusted >= self.inbound_slots && !self.reserved.contains(&peer) {
-            return Err(self.reject(peer, Refusal::InboundFull(self.inbound_slots)));
+            return Err(self.reject(peer, DenialReason::InboundFull(self.inbound_slots)));
         }
         self.inbound_peers.insert(connection, peer);
         Ok(())
     }
 
     /// Rejects a connection, and logs a rate-limited warning so that the operator learns about the limit.
-    fn reject(&mut self, peer: PeerId, refusal: Refusal) -> ConnectionDenied {
+    fn reject(&mut self, peer: PeerId, refusal: DenialReason) -> ConnectionDenied {
         let kind = discriminant(&refusal);
         if self.warned_at.get(&kind).is_none_or(|at| at.elapsed() >= WARNING_PAUSE) {
             self.warned_at.insert(kind, Instant::now());
@@ -328,7 +330,7 @@ mod tests {
         assert!(inbound(&mut gate, 1, "8.8.8.1").is_ok());
         assert!(inbound(&mut gate, 2, "8.8.8.2").is_ok());
         let denied = inbound(&mut gate, 3, "8.8.8.3").unwrap_err();
-        assert!(matches!(denied.downcast::<Refusal>(), Ok(Refusal::PerSubnet)));
+        assert!(matches!(denied.downcast::<DenialReason>(), Ok(DenialReason::PerSubnet)));
         assert!(inbound(&mut gate, 4, "8.8.9.1").is_ok());
         for number in 5..20 {
             assert!(inbound(&mut gate, number, "127.0.0.1").is_ok());
@@ -409,13 +411,13 @@ mod tests {
         let id = ConnectionId::new_unchecked;
         assert!(gate.admit(peer, id(1)).is_ok());
         assert!(gate.admit(peer, id(2)).is_ok());
-        assert!(matches!(gate.admit(peer, id(3)).unwrap_err().downcast(), Ok(Refusal::PerPeer)));
+        assert!(matches!(gate.admit(peer, id(3)).unwrap_err().downcast(), Ok(DenialReason::PerPeer)));
         gate.forget(Some(peer), id(1));
         assert!(gate.admit(peer, id(4)).is_ok());
 
         let villain = PeerId::random();
         gate.ban(villain, Instant::now() + Duration::from_secs(60));
-        assert!(matches!(gate.admit(villain, id(5)).unwrap_err().downcast(), Ok(Refusal::Banned)));
+        assert!(matches!(gate.admit(villain, id(5)).unwrap_err().downcast(), Ok(DenialReason::Banned)));
     }
 
     #[test]
