@@ -186,8 +186,7 @@ impl Nodes {
                 Failure::usage(codes::BAD_NAME, problem).hint("choose a name with --name")
             })?;
             let mut config = Config::default();
-            // Earlier releases can join a Cancun network, and they reject this setting.
-            if genesis.ordering.has_committee() && genesis.fork != synod_types::ForkName::Cancun {
+            if genesis.ordering.has_committee() {
                 config.committee.heartbeat = synod_node::config::CommitteeConfig::NEW_HEARTBEAT;
             }
             config.rpc.listen.set_port(config.rpc.listen.port().saturating_add(node.neighbours));

@@ -477,27 +477,25 @@ fn a_member_of_a_real_network_rejects_the_test_controls_even_with_their_secret()
 }
 
 #[test]
-fn a_cancun_genesis_omits_newer_fields_and_unprotected_transactions_cause_a_warning() {
+fn a_cancun_network_accepts_all_rules_and_has_a_heartbeat() {
     let home = Home::new();
-    let make = |folder, flags: &[&str]| {
-        home.run(&[&["init", "--json", folder, "--difficulty", "1000"], flags].concat())
-    };
-    let nodes = ["a=127.0.0.1:1", "b=127.0.0.1:2", "c=127.0.0.1:3"].map(|node| ["--node", node]).concat();
-    home.run(&[&["init", "--json", "old", "--fork", "cancun", "--ordering", "paxos"], &nodes[..]].concat())
-        .json();
-    assert!(!std::fs::read_to_string(home.folder().join("old/a/node.toml")).unwrap().contains("[committee]"));
-    let genesis = std::fs::read_to_string(home.folder().join("old/genesis.json")).unwrap();
-    for field in ["fork", "contracts", "unprotected", "transaction_gas"] {
-        assert!(!genesis.contains(field), "{genesis}");
-    }
-    assert_eq!(
-        make("both", &["--fork", "cancun", "--unprotected-transactions"]).error_code(2),
-        "needs_osaka"
-    );
-    assert!(!home.folder().join("both").exists());
-    assert!(
-        make("open", &["--unprotected-transactions"]).json()["warnings"]
-            .to_string()
-            .contains("anyone can replay")
-    );
+    let flags = "--fork cancun --ordering paxos --closed --code-bytes 48KiB --unprotected-transactions";
+    let nodes = "--node a=127.0.0.1:1 --node b=127.0.0.1:2 --node c=127.0.0.1:3";
+    home.run(&Vec::from_iter(format!("init --json net {flags} {nodes}").split(' '))).json();
+
+    let read = |path: &str| std::fs::read_to_string(home.folder().join(path)).unwrap();
+    let genesis = synod_types::Genesis::from_json(&read("net/genesis.json")).unwrap();
+    assert_eq!(genesis.fork, synod_types::ForkName::Cancun);
+    assert_eq!(genesis.limits.code_bytes, Some(48 * 1024));
+    assert!(genesis.consortium.closed);
+    assert!(genesis.unprotected_transactions);
+    assert!(genesis.contracts.is_empty());
+    assert!(read("net/a/node.toml").contains("heartbeat = \"30s\""));
+}
+
+#[test]
+fn unprotected_transactions_cause_a_warning() {
+    let home = Home::new();
+    let created = home.run(&["init", "--json", "open", "--difficulty", "1000", "--unprotected-transactions"]);
+    assert!(created.json()["warnings"].to_string().contains("anyone can replay"));
 }

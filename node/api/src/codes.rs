@@ -208,7 +208,7 @@ codes! {
             "the members do not form a valid committee, or their number does not suit the ordering";
         NO_COMMITTEE = "no_committee", "the request needs a committee, but the network is mined";
         NO_MINING = "no_mining", "the request needs proof of work, but the network has a committee";
-        NEEDS_OSAKA = "needs_osaka", "an option is not available with the Cancun fork";
+        NEEDS_OSAKA = "needs_osaka", "no longer reported";
         SENDERS_NEEDED = "senders_needed", "a network without fees needs a list of senders";
         NODE_TWICE = "node_twice", "two nodes have the same name or address";
         REPEATED_NODE = "repeated_node", "a node is allowed twice";

@@ -3,8 +3,8 @@
 use clap::Args;
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
+use synod_types::Genesis;
 use synod_types::rules::{Consortium, NodeId, Role, Who};
-use synod_types::{ForkName, Genesis};
 
 use crate::context::Context;
 use crate::output::count;
@@ -48,29 +48,15 @@ fn parse_listed_node(text: &str) -> Result<(String, NodeId), String> {
 }
 
 impl RuleOptions {
-    /// Applies the flags to a new genesis. The genesis must already
-    /// specify its consensus protocol and EVM fork.
+    /// Applies the flags to a new genesis. The genesis must already specify its consensus protocol.
     ///
     /// # Errors
-    /// Fails if an account is unknown, or if the consensus protocol or the fork does not support a requested
-    /// rule.
+    /// Fails if an account is unknown, or if the consensus protocol does not support a requested rule.
     pub(super) fn apply(&self, context: &Context, genesis: &mut Genesis) -> Outcome<()> {
         genesis.consortium = self.consortium(context)?;
-        if genesis.consortium.is_default() {
-            return Ok(());
-        }
-        let flags = "--closed, --free, --mintable and lists of accounts";
-        if !genesis.ordering.has_committee() {
-            return Err(Failure::usage(codes::NO_COMMITTEE, format!("{flags} need a committee"))
-                .hint("add --ordering pbft"));
-        }
-        if genesis.fork == ForkName::Cancun {
-            let message = format!(
-                "--fork cancun creates a network that releases before 0.3.0 can join, and those \
-                 releases do not support {flags}"
-            );
-            return Err(Failure::usage(codes::NEEDS_OSAKA, message)
-                .hint("omit either --fork cancun or the conflicting option"));
+        if !genesis.consortium.is_default() && !genesis.ordering.has_committee() {
+            let message = "--closed, --free, --mintable and lists of accounts need a committee";
+            return Err(Failure::usage(codes::NO_COMMITTEE, message).hint("add --ordering pbft"));
         }
         Ok(())
     }

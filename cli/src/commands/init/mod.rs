@@ -189,7 +189,7 @@ impl Init {
                     warnings = state.merge_into_genesis(&mut genesis)?;
                 } else {
                     self.rule_flags.apply(&mut genesis);
-                    self.machine.apply(&mut genesis)?;
+                    self.machine.apply(&mut genesis);
                     self.rules.apply(context, &mut genesis)?;
                 }
                 (genesis, measured)
