@@ -35,7 +35,7 @@ impl Endpoint {
     /// # }
     /// ```
     pub fn new(url: &str) -> Result<Self, Failure> {
-        Url::parse(url).map(Self).map_err(|problem| Failure::usage(codes::BAD_RPC, problem))
+        Url::parse(url).map(Self).map_err(|problem| Failure::usage(codes::BAD_RPC, problem.to_string()))
     }
 
     /// Sets the access token that the node requires. The token is sent only over TLS or to the local machine.

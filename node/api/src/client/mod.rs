@@ -24,5 +24,5 @@ pub use self::error::HttpError;
 pub use self::http::{Connection, Pool};
 pub use self::timeout::RequestTimeout;
 pub use self::tls::{Roots, TlsError};
-pub use self::url::Url;
+pub use self::url::{Url, UrlError};
 pub use self::websocket::WebSocket;

@@ -21,8 +21,6 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The visible characters that a request's path cannot contain.
 const ESCAPED_IN_PATH: &AsciiSet = &CONTROLS.add(b'"').add(b'<').add(b'>').add(b'`');
 
-const BAD_PORT: &str = "the port is not a number from 1 to 65535";
-
 /// A node's URL, of the form `http://HOST:PORT/PATH` or `https://…`. Its credentials are neither printed nor
 /// compared.
 #[derive(Debug, Clone)]
@@ -35,54 +33,76 @@ pub struct Url {
     roots: Option<Roots>,
 }
 
+/// The reason why a text is not a node's URL.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum UrlError {
+    /// The URL has another scheme.
+    #[error("only http:// and https:// are supported")]
+    UnsupportedScheme,
+    /// A `/` comes before an `@`, so it is unclear where the host begins.
+    #[error("write a / before the @ as %2F, and an @ in the path as %40")]
+    AmbiguousHost,
+    /// The part before the `@` holds no valid token.
+    #[error("expected a token before the @, as USER:TOKEN@")]
+    BadCredentials,
+    /// The host is missing, or the URL has a character that is not visible ASCII.
+    #[error("expected http://HOST:PORT")]
+    Malformed,
+    /// The port is not valid.
+    #[error("the port is not a number from 1 to 65535")]
+    BadPort,
+    /// The host ends in a number, but is not an IPv4 address.
+    #[error("{0} is neither a port nor an IP address")]
+    NumericHost(String),
+}
+
 impl Url {
     /// Parses a URL, which may have `user:token@` before its host. A bare port refers to the local machine;
     /// read as a host, `8545` would be the address 0.0.33.97.
     ///
     /// # Errors
-    /// Returns a message that explains why the URL is invalid.
-    pub fn parse(text: &str) -> Result<Self, String> {
+    /// Fails if the URL is invalid.
+    pub fn parse(text: &str) -> Result<Self, UrlError> {
         // Docker's --env-file keeps the quotes around a value.
         let text =
             text.trim_matches(|letter: char| letter.is_whitespace() || letter == '"' || letter == '\'');
         let (is_secure, rest) = match text.split_once("://") {
             Some((scheme, rest)) if scheme.eq_ignore_ascii_case("http") => (false, rest),
             Some((scheme, rest)) if scheme.eq_ignore_ascii_case("https") => (true, rest),
-            Some(_) => return Err("only http:// and https:// are supported".to_owned()),
+            Some(_) => return Err(UrlError::UnsupportedScheme),
             None => (false, text),
         };
         let Some((user, rest)) = rest.rsplit_once('@') else {
             return Self::parse_authority_and_path(is_secure, rest);
         };
-        // It is unclear where the host of such a URL begins.
         if user.contains('/') {
-            return Err("write a / before the @ as %2F, and an @ in the path as %40".to_owned());
+            return Err(UrlError::AmbiguousHost);
         }
-        let credentials = Credentials::of_url(user).ok_or("expected a token before the @, as USER:TOKEN@")?;
+        let credentials = Credentials::of_url(user).ok_or(UrlError::BadCredentials)?;
         Ok(Self::parse_authority_and_path(is_secure, rest)?.with_credentials(credentials))
     }
 
-    fn parse_authority_and_path(is_secure: bool, rest: &str) -> Result<Self, String> {
+    fn parse_authority_and_path(is_secure: bool, rest: &str) -> Result<Self, UrlError> {
         let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
         // To a proxy, `/paris/` is another path than `/paris`.
         let path = path.trim_start_matches('/');
         // Both parts are copied into the head of a request, where a space or a line break would change its meaning.
         let plain = |part: &str| part.bytes().all(|byte| byte.is_ascii_graphic());
         if authority.is_empty() || !plain(authority) || !plain(path) {
-            return Err("expected http://HOST:PORT".to_owned());
+            return Err(UrlError::Malformed);
         }
         let alone = authority.strip_prefix(':').unwrap_or(authority);
         if !alone.is_empty() && alone.bytes().all(|byte| byte.is_ascii_digit()) {
-            let port = alone.parse::<u16>().ok().filter(|port| *port > 0).ok_or(BAD_PORT)?;
+            let port = alone.parse::<u16>().ok().filter(|port| *port > 0).ok_or(UrlError::BadPort)?;
             return Ok(Self::new(is_secure, format!("127.0.0.1:{port}"), format!("/{path}")));
         }
         let port = authority.rsplit_once(':').map(|(_, port)| port).filter(|port| !port.ends_with(']'));
         if port.is_some_and(|port| port.parse::<u16>().is_err()) {
-            return Err(BAD_PORT.to_owned());
+            return Err(UrlError::BadPort);
         }
         let host = port.and_then(|port| authority.strip_suffix(port)?.strip_suffix(':')).unwrap_or(authority);
         if ends_in_number(host) && host.parse::<Ipv4Addr>().is_err() {
-            return Err(format!("{host} is neither a port nor an IP address"));
+            return Err(UrlError::NumericHost(host.to_owned()));
         }
         let usual = if is_secure { 443 } else { 80 };
         let authority = if port.is_some() { authority.to_owned() } else { format!("{authority}:{usual}") };
