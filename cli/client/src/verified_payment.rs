@@ -49,9 +49,9 @@ pub fn verify_payment(proof: &str, anchor: TrustAnchor<'_>) -> Result<VerifiedPa
         TrustAnchor::Genesis(genesis) => proof.establish_trust(None, Some(genesis)),
         TrustAnchor::Block(hash) => proof.establish_trust(Some(hash), None),
     };
-    let basis = basis.map_err(|error| invalid_proof_failure(error.to_string()))?;
+    let basis = basis.map_err(invalid_proof_failure)?;
     let ProofSubject::Payment(payment) = proof.subject else {
-        return Err(invalid_proof_failure("it shows a balance, not a payment".to_owned()));
+        return Err(invalid_proof_failure("it shows a balance, not a payment"));
     };
     // A failed transaction still has a value and a recipient, which must not count as received.
     payment.require_success()?;

@@ -13,6 +13,8 @@
 pub mod payment;
 pub mod trust;
 
+use std::fmt::Display;
+
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use synod_api::codes;
@@ -94,7 +96,7 @@ impl ProofFile {
     }
 
     fn of_account(view: ProofView) -> Result<Self, String> {
-        let proof = proofs::account(&view)?;
+        let proof = proofs::account(&view).map_err(|error| error.to_string())?;
         let ProofView { address, account, height, certificate, epochs, .. } = view;
         Ok(Self {
             subject: ProofSubject::Account {
@@ -115,7 +117,7 @@ impl ProofFile {
     }
 
     fn of_payment(PaymentProof { inclusion, headers, epochs }: PaymentProof) -> Result<Self, String> {
-        let block = proofs::inclusion(&inclusion)?;
+        let block = proofs::inclusion(&inclusion).map_err(|error| error.to_string())?;
         let [Entry { transaction, receipt, .. }] = &block.entries[..] else {
             return Err("it does not contain exactly one transaction".to_owned());
         };
@@ -140,7 +142,7 @@ fn block_time(header: &Header, commitment: &Commitment) -> UnixMillis {
 }
 
 /// Returns the failure for a proof that does not hold.
-pub fn invalid_proof_failure(problem: String) -> Failure {
+pub fn invalid_proof_failure(problem: impl Display) -> Failure {
     Failure::new(
         Exit::Verification,
         codes::PROOF_REFUTED,

@@ -34,6 +34,21 @@ pub struct Expected {
     pub amount: Option<U256>,
 }
 
+/// The way in which a proven payment differs from the [`Expected`] one. A `token` of `None` means SYN.
+#[derive(Debug, thiserror::Error)]
+pub enum Mismatch {
+    #[error("it shows no payment of {}", asset_name(*.token))]
+    OtherAsset { token: Option<Address> },
+    #[error("{} has only paid itself", format_address(.account))]
+    PaidItself { account: Address },
+    #[error("it shows no payment of {} to {}", asset_name(*.token), format_address(.account))]
+    NothingReceived { account: Address, token: Option<Address> },
+    #[error("{} received {} SYN, not {} SYN", format_address(.account), format_syn(*.received), format_syn(*.amount))]
+    OtherAmount { account: Address, received: U256, amount: U256 },
+    #[error("{} received {received} of the token's smallest unit, not {amount}", format_address(.account))]
+    OtherTokenAmount { account: Address, received: U256, amount: U256 },
+}
+
 impl ProvenPayment {
     pub(super) fn new(transaction: TransactionView, receipt: ReceiptView) -> Self {
         let token_transfers = transfers_in(&receipt.logs);
@@ -42,7 +57,7 @@ impl ProvenPayment {
 
     /// Checks the payment against `expected`, and describes any mismatch. An unsuccessful payment to the
     /// expected account passes this check, so that [`Self::require_success`] can report why it failed.
-    pub fn check(&self, expected: &Expected) -> Result<(), String> {
+    pub fn check(&self, expected: &Expected) -> Result<(), Mismatch> {
         let called = self.transaction.to;
         let is_addressed = expected.account.is_none() || expected.account == called;
         if self.require_success().is_err() && (is_addressed || expected.account == self.intended_recipient())
@@ -54,26 +69,19 @@ impl ProvenPayment {
                 Some(token) => self.token_transfers.iter().any(|transfer| transfer.token == token),
                 None => !expected.names_asset || !self.transaction.value.is_zero(),
             };
-            return if moves_asset {
-                Ok(())
-            } else {
-                Err(format!("it shows no payment of {}", asset_name(expected.token)))
-            };
+            return if moves_asset { Ok(()) } else { Err(Mismatch::OtherAsset { token: expected.token }) };
         };
-        let name = format_address(&account);
         if expected.token.is_none() && called == Some(account) && self.transaction.sender == account {
-            return Err(format!("{name} has only paid itself"));
+            return Err(Mismatch::PaidItself { account });
         }
         let received = self.net_amount_received(account, expected.token);
         match (expected.amount, expected.token) {
-            _ if received.is_zero() => {
-                Err(format!("it shows no payment of {} to {name}", asset_name(expected.token)))
-            }
+            _ if received.is_zero() => Err(Mismatch::NothingReceived { account, token: expected.token }),
             (Some(amount), None) if amount != received => {
-                Err(format!("{name} received {} SYN, not {} SYN", format_syn(received), format_syn(amount)))
+                Err(Mismatch::OtherAmount { account, received, amount })
             }
             (Some(amount), Some(_)) if amount != received => {
-                Err(format!("{name} received {received} of the token's smallest unit, not {amount}"))
+                Err(Mismatch::OtherTokenAmount { account, received, amount })
             }
             _ => Ok(()),
         }

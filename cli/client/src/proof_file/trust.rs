@@ -117,7 +117,8 @@ fn verify_certificate(
 ) -> Result<TrustBasis, String> {
     let bytes = claim.certificate.as_ref().ok_or("it has no certificate")?;
     let certificate = Certificate::from_bytes(bytes).map_err(|error| format!("certificate: {error}"))?;
-    proofs::verify_header_chain(&claim.header, &claim.headers, &certificate)?;
+    proofs::verify_header_chain(&claim.header, &claim.headers, &certificate)
+        .map_err(|error| error.to_string())?;
     certificate.verify(committee).map_err(|error| format!("certificate: {error}"))?;
     Ok(TrustBasis::Certificate {
         signers: certificate.signatures.count(),
