@@ -13,7 +13,7 @@ use synod_api::codes;
 use synod_api::types::{BlockReference, BlockTransactions, FeesView, text};
 use synod_client::failure::{Failure, Outcome};
 use synod_client::node::Node;
-use synod_types::amount::{GWEI, format_gwei, parse_amount};
+use synod_types::amount::{AmountError, GWEI, format_gwei, parse_amount};
 use synod_types::claim::{CLAIM_GAS, Claim};
 use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::rules::{Amendment, Setting};
@@ -277,14 +277,28 @@ fn proven_base_fee(node: &Node) -> Outcome<u128> {
     Ok(fee)
 }
 
+/// The reason why a text is not a fee per unit of gas.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ParseFeeError {
+    /// The text is a bare number.
+    #[error("the unit is missing: write {0}gwei or {0}wei, per unit of gas")]
+    MissingUnit(String),
+    /// The text is not an amount.
+    #[error(transparent)]
+    Amount(#[from] AmountError),
+    /// The fee does not fit into 128 bits.
+    #[error("the fee is too large")]
+    TooLarge,
+}
+
 /// Parses a fee per unit of gas, such as `3gwei`. The unit is required, because a bare number would mean
 /// whole SYN, which is far too much for a gas price.
-pub fn parse_fee(text: &str) -> Result<u128, String> {
+pub fn parse_fee(text: &str) -> Result<u128, ParseFeeError> {
     if text.ends_with(|last: char| last.is_ascii_digit()) {
-        return Err(format!("the unit is missing: write {text}gwei or {text}wei, per unit of gas"));
+        return Err(ParseFeeError::MissingUnit(text.to_owned()));
     }
-    let wei = parse_amount(text).map_err(|error| error.to_string())?;
-    u128::try_from(wei).map_err(|_| "the fee is too large".to_owned())
+    let wei = parse_amount(text)?;
+    u128::try_from(wei).map_err(|_| ParseFeeError::TooLarge)
 }
 
 #[cfg(test)]

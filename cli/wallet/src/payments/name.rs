@@ -65,12 +65,19 @@ pub(super) struct Tag {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct TagKey(pub(super) B256);
 
+/// The error for a text that cannot name a run or a reference.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the name of a run or a reference begins with a letter or a digit, and has at most {NAME_LENGTH} characters"
+)]
+pub struct InvalidPaymentName;
+
 /// Parses a reference, or the name of a run.
 ///
 /// # Errors
 /// Fails if the name is empty (for example, from an unset shell variable), is too long, does not start with a
 /// letter or digit, or contains unprintable characters.
-pub fn parse_name(text: &str) -> Result<String, String> {
+pub fn parse_name(text: &str) -> Result<String, InvalidPaymentName> {
     let name = trim_pasted(text);
     if name.starts_with(char::is_alphanumeric)
         && name.chars().count() <= NAME_LENGTH
@@ -78,9 +85,7 @@ pub fn parse_name(text: &str) -> Result<String, String> {
     {
         Ok(name)
     } else {
-        Err(format!(
-            "the name of a run or a reference begins with a letter or a digit, and has at most {NAME_LENGTH} characters"
-        ))
+        Err(InvalidPaymentName)
     }
 }
 

@@ -13,6 +13,28 @@ const UNITS: [&str; 3] = ["syn", "gwei", "wei"];
 #[derive(Debug, Clone)]
 pub struct Units(Vec<(String, usize)>);
 
+/// The reason why a text is not an amount. Each `text` is escaped and quoted.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ReadAmountError {
+    /// The text is not a plain decimal number with a known unit.
+    #[error("{text} is not an amount of {unit}: write 12.5, without commas or exponents")]
+    Malformed { text: String, unit: String },
+    /// The number cannot be expressed in the smallest unit.
+    #[error("{text} {problem}")]
+    OutOfRange { text: String, problem: RangeError },
+}
+
+/// The reason why a number cannot be expressed in the smallest unit. The message is meant to follow the number.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RangeError {
+    /// The number is not a whole multiple of the smallest unit.
+    #[error("has more than {places} decimal places, and amounts are never rounded")]
+    TooPrecise { places: usize },
+    /// The result does not fit into 256 bits.
+    #[error("is more than an account can hold")]
+    TooLarge,
+}
+
 impl Units {
     /// Returns the units of the native coin: SYN, gwei and wei.
     pub fn of_coin() -> Self {
@@ -40,8 +62,8 @@ impl Units {
     /// Parses an amount such as `12.5` or `12.5 GLD` into the asset's smallest unit.
     ///
     /// # Errors
-    /// Returns a message for the user if the amount is malformed, too precise or too large.
-    pub fn read(&self, text: &str) -> Result<U256, String> {
+    /// Fails if the amount is malformed, too precise or too large.
+    pub fn read(&self, text: &str) -> Result<U256, ReadAmountError> {
         let text = text.trim();
         let is_number = |character: char| character.is_ascii_digit() || character == '.';
         let (number, unit) =
@@ -49,14 +71,12 @@ impl Units {
         let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
         let is_plain = !whole.is_empty() && !fraction.is_empty() && !fraction.contains('.');
         let text = escape_and_quote(text);
-        let main = self.main();
         let places = if is_plain { self.decimals_of(unit.trim()) } else { None };
         let Some(places) = places else {
-            return Err(format!(
-                "{text} is not an amount of {main}: write 12.5, without commas or exponents"
-            ));
+            return Err(ReadAmountError::Malformed { text, unit: self.main().to_owned() });
         };
-        to_smallest_unit(whole, fraction, places).map_err(|problem| format!("{text} {problem}"))
+        to_smallest_unit(whole, fraction, places)
+            .map_err(|problem| ReadAmountError::OutOfRange { text, problem })
     }
 }
 
@@ -68,15 +88,14 @@ pub fn is_coin_unit(word: &str) -> bool {
 /// Returns the decimal number `whole.fraction` multiplied by 10^`places`.
 ///
 /// # Errors
-/// Fails if the result is not an integer or overflows. The error is a sentence fragment, such as "is more
-/// than an account can hold", which the caller appends to the number.
-pub fn to_smallest_unit(whole: &str, fraction: &str, places: usize) -> Result<U256, String> {
+/// Fails if the result is not an integer or overflows.
+pub fn to_smallest_unit(whole: &str, fraction: &str, places: usize) -> Result<U256, RangeError> {
     let fraction = fraction.trim_end_matches('0');
     if fraction.len() > places {
-        return Err(format!("has more than {places} decimal places, and amounts are never rounded"));
+        return Err(RangeError::TooPrecise { places });
     }
     let digits = format!("0{whole}{fraction:0<places$}");
-    U256::from_str_radix(&digits, 10).map_err(|_| "is more than an account can hold".to_owned())
+    U256::from_str_radix(&digits, 10).map_err(|_| RangeError::TooLarge)
 }
 
 /// Merges a numeric command-line argument with a coin unit that follows it, so `1` and `SYN` become `1 SYN`.

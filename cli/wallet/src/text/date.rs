@@ -10,11 +10,16 @@ use synod_types::UnixMillis;
 /// A half-open time range, such as a month or a day, in milliseconds since the Unix epoch.
 pub type Period = Range<i64>;
 
+/// The error for a text that is not a [`Period`].
+#[derive(Debug, thiserror::Error)]
+#[error("write a day as 2026-03-31, a month as 2026-03, or a time as \"2026-03-31 14:30\", in UTC")]
+pub struct InvalidPeriod;
+
 /// Parses a period such as `2026-03`, `2026-03-31`, `2026-03-31 14:30` or `2026-03-31T14:30:00+02:00`.
 ///
 /// # Errors
 /// Fails for any other format, because a date such as `01/02/2026` is ambiguous.
-pub fn parse_period(text: &str) -> Result<Period, String> {
+pub fn parse_period(text: &str) -> Result<Period, InvalidPeriod> {
     let text = text.trim().trim_end_matches("UTC").trim_end();
     let lasting = |start: DateTime, length: Span| {
         let millis = |time| Some(Offset::UTC.to_timestamp(time).ok()?.as_millisecond());
@@ -28,9 +33,7 @@ pub fn parse_period(text: &str) -> Result<Period, String> {
         (10, _) => from_day(text, 1.day()),
         _ => text.parse().ok().and_then(|time| lasting(time, millis_of_last_unit(text).milliseconds())),
     };
-    period.ok_or_else(|| {
-        "write a day as 2026-03-31, a month as 2026-03, or a time as \"2026-03-31 14:30\", in UTC".to_owned()
-    })
+    period.ok_or(InvalidPeriod)
 }
 
 /// Returns the precision of a written time in milliseconds: an hour, a minute or a second, depending on its

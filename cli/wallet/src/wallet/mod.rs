@@ -423,8 +423,8 @@ impl Wallet {
         reference: &str,
         transfer: Transfer,
     ) -> Result<Receipt, Failure> {
-        let reference =
-            parse_name(reference).map_err(|problem| Failure::usage(codes::BAD_REFERENCE, problem))?;
+        let reference = parse_name(reference)
+            .map_err(|problem| Failure::usage(codes::BAD_REFERENCE, problem.to_string()))?;
         let settings = self.settings(session, key)?;
         let origin = Some(Origin::of_reference(&reference));
         let payment = Payment {
