@@ -69,7 +69,7 @@ pub(crate) fn parse_value(rule: &Rule, value: &str) -> Result<Setting, String> {
         Unit::Switch => parse_yes_or_no(value)?.to_string(),
         Unit::Accounts => parse_who(value)?.to_string(),
         Unit::Fork => ForkName::from_name(value).ok_or("the forks are cancun and osaka")?.to_string(),
-        Unit::Fee => match parse_fee(value)? {
+        Unit::Fee => match parse_fee(value).map_err(|error| error.to_string())? {
             0 => return Err("for a network without fees, set free=true".to_owned()),
             wei => number(wei)?,
         },

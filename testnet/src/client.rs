@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use synod_api::client::{Pool, Url};
+use synod_api::client::{Pool, Url, UrlError};
 use synod_api::types::{
     AccountView, BlockReference, BlockView, CommitteeView, FeesView, ReadIndexView, StatusView, SubmitView,
     TransactionStatusView,
@@ -48,8 +48,9 @@ impl Client {
         Self::at(&node.name, node.with_token(&node.rpc))
     }
 
-    fn at(name: &str, url: Result<Url, String>) -> Result<Self, TestnetError> {
-        let url = url.map_err(|problem| TestnetError::Rpc { node: name.to_owned(), problem })?;
+    fn at(name: &str, url: Result<Url, UrlError>) -> Result<Self, TestnetError> {
+        let url =
+            url.map_err(|error| TestnetError::Rpc { node: name.to_owned(), problem: error.to_string() })?;
         Ok(Self { name: name.to_owned(), url, pool: Pool::default() })
     }
 

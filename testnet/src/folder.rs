@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use synod_api::client::{Credentials, Url};
+use synod_api::client::{Credentials, Url, UrlError};
 use synod_files::listing;
 use synod_files::write::{Existing, write_private, write_public};
 use synod_network::PeerName;
@@ -103,7 +103,7 @@ impl Endpoint {
     ///
     /// # Errors
     /// Fails if the URL is invalid.
-    pub fn with_token(&self, url: &str) -> Result<Url, String> {
+    pub fn with_token(&self, url: &str) -> Result<Url, UrlError> {
         Ok(self.token.iter().cloned().fold(Url::parse(url)?, Url::with_credentials))
     }
 

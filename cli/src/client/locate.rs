@@ -120,7 +120,8 @@ pub(crate) fn locate_named(text: &str, home: &Home, access: &Access) -> Outcome<
         if text.bytes().all(|byte| byte.is_ascii_digit()) { format!("node{text}") } else { text.to_owned() };
     let nodes = read_testnet_endpoints(home)?.map(|endpoints| endpoints.nodes).unwrap_or_default();
     if let Some(node) = nodes.iter().find(|node| node.name == full) {
-        let url = Url::parse(&node.rpc).map_err(|problem| damaged_endpoints_failure(home, &problem))?;
+        let url =
+            Url::parse(&node.rpc).map_err(|problem| damaged_endpoints_failure(home, &problem.to_string()))?;
         let how_to_start = format!("start it with `synod testnet start {full}`");
         return Ok((full, Located { url, how_to_start }.with_access(access)?));
     }

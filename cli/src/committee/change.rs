@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use synod_api::codes;
-use synod_api::types::{CommitteeView, ErrorCode, RulesView};
+use synod_api::types::{CommitteeView, RulesView};
 use synod_client::check::{Check, Checked, epoch_record, missing_proof_failure};
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::password::Password;
@@ -13,7 +13,6 @@ use synod_node::identity::{self, KeyPaths};
 use synod_types::committee::{ChangeError, CommitteeChange, EpochRecord, Member, SignedChange};
 use synod_types::{Address, B256, PublicKey, SecretKey};
 
-use crate::client::CallError;
 use crate::context::{Context, Session};
 use crate::members::too_many_members_problem;
 use crate::output::{escape_and_quote, escape_line, quote_if_ambiguous};
@@ -128,12 +127,7 @@ impl CurrentCommittee {
     /// Returns the rules that apply to the next block. If `only` is set, the account allowlist is filtered to
     /// that address.
     pub(crate) fn rules(&self, only: Option<Address>) -> Outcome<RulesView> {
-        match self.session.node.rules(only, None) {
-            Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => {
-                Err(self.session.node.old_release_failure())
-            }
-            rules => rules.map_err(Failure::from),
-        }
+        Ok(self.session.node.rules(only, None)?)
     }
 
     /// Returns the index of the member called `name`. `3` is short for `node3`, but is rejected as ambiguous

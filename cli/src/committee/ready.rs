@@ -177,12 +177,7 @@ fn query_readiness(context: &Context, current: &CurrentCommittee) -> Outcome<Rea
         std::thread::sleep(PAUSE);
         response = node.readiness();
     }
-    match response {
-        Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => {
-            Err(node.old_release_failure())
-        }
-        response => Ok(response?),
-    }
+    Ok(response?)
 }
 
 /// The proposed next committee, together with the readiness reports of the current members.

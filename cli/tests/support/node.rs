@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use synod_api::types::{
-    AccountView, BlockSummary, FeesView, HistoryItem, HistoryPage, MempoolSummary, PoolView, ReceiptView,
-    RulesView, SolveOutcome, SolveView, StatusView, SubmitOutcome, SubmitView, TemplateView,
-    TransactionStatus, TransactionStatusView, TransactionView,
+    AccountView, BlockSummary, FeesView, HistoryItem, HistoryPage, MempoolSummary, NonceUse, NonceUsesPage,
+    PoolView, ReceiptView, RulesView, SolveOutcome, SolveView, StatusView, SubmitOutcome, SubmitView,
+    TemplateView, TransactionStatus, TransactionStatusView, TransactionView,
 };
 use synod_types::address::parse_address;
 use synod_types::amount::{GWEI, SYN};
@@ -370,6 +370,12 @@ fn answer(request: &Value, shared: &Shared) -> Answer {
             height: Height(state.height),
             base_height: Height(0),
         }),
+        "synod_nonce_uses" => serde_json::to_value(NonceUsesPage {
+            items: state.nonce_uses(parse_address(&text(0)).unwrap(), params[1].as_array().unwrap()),
+            next_cursor: None,
+            height: Height(state.height),
+            base_height: Height(state.base_height),
+        }),
         "synod_pool" => serde_json::to_value(PoolView {
             transactions: state.pool.len() as u64,
             bytes: 0,
@@ -568,6 +574,23 @@ impl State {
             height: Height(self.height),
             block_hash: BlockHash::default(),
         }
+    }
+
+    fn nonce_uses(&self, sender: Address, nonces: &[Value]) -> Vec<NonceUse> {
+        let find = |nonce: u64| {
+            let (height, transaction) = self
+                .included
+                .values()
+                .find(|(_, sent)| sent.sender() == sender && sent.body().nonce == nonce)?;
+            Some(NonceUse {
+                nonce,
+                id: transaction.id(),
+                height: Height(*height),
+                index: 0,
+                is_authorization: false,
+            })
+        };
+        nonces.iter().filter_map(Value::as_u64).filter_map(find).collect()
     }
 
     /// The transactions that an account sent, newest first.

@@ -55,7 +55,8 @@ impl LinkCheck {
 /// Returns a description of each kind of harm that a running node has counted.
 async fn fetch_link_violations(node: &Endpoint) -> Result<Vec<String>, TestnetError> {
     let failure = |problem: String| TestnetError::Rpc { node: node.name.clone(), problem };
-    let url = node.with_token(&format!("{}/metrics", node.web)).map_err(failure)?;
+    let url =
+        node.with_token(&format!("{}/metrics", node.web)).map_err(|error| failure(error.to_string()))?;
     let response = tokio::task::spawn_blocking(move || http::get(&url, RequestTimeout::of(TIMEOUT))).await;
     let response = response.map_err(|error| failure(error.to_string()))?;
     Ok(violations_in_metrics(&node.name, &response.map_err(|error| failure(error.to_string()))?))

@@ -57,7 +57,7 @@ impl Payment {
         if trim_pasted(text).starts_with("0x") {
             parse_id(text).map(Self::Id)
         } else {
-            parse_name(text).map(Self::Reference)
+            parse_name(text).map(Self::Reference).map_err(|error| error.to_string())
         }
     }
 }

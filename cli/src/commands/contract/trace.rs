@@ -176,13 +176,6 @@ impl fmt::Display for Traced {
                 TraceStep::Leave { call } => self.write_end(formatter, call)?,
             }
         }
-        if trace.calls.len() > 1 && trace.calls.iter().any(|call| call.log_positions.len() < call.logs.len())
-        {
-            write!(
-                formatter,
-                "\n  ! this node is too old to say whether an event came before or after a call"
-            )?;
-        }
         if trace.omitted > 0 {
             write!(formatter, "\n  … and {}", count(trace.omitted, "more call"))?;
         }

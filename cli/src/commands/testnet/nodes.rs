@@ -221,8 +221,9 @@ pub(super) fn client(node: &Endpoint) -> Outcome<Node> {
 }
 
 pub(super) fn rpc_location(node: &Endpoint) -> Outcome<Located> {
-    let url =
-        node.with_token(&node.rpc).map_err(|problem| Failure::failed(codes::ENDPOINTS_DAMAGED, problem))?;
+    let url = node
+        .with_token(&node.rpc)
+        .map_err(|problem| Failure::failed(codes::ENDPOINTS_DAMAGED, problem.to_string()))?;
     Ok(Located { url, how_to_start: format!("start it with `synod testnet start {}`", node.name) })
 }
 

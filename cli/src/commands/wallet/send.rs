@@ -115,7 +115,7 @@ impl Send {
                 let amount = (!is_all).then(|| token.units().read(&self.amount)).transpose();
                 sending.send_tokens(
                     &token,
-                    amount.map_err(|problem| Failure::usage(codes::BAD_AMOUNT, problem))?,
+                    amount.map_err(|problem| Failure::usage(codes::BAD_AMOUNT, problem.to_string()))?,
                 )
             }
         }

@@ -59,20 +59,20 @@ fn transactions_and_authorisations_explain_the_nonces_that_they_have_used() {
             NonceUse { nonce, id, height: view.height.unwrap(), index: view.index.unwrap(), is_authorization }
         });
     let nonces: Vec<u64> = (0..=NonceUsesPage::MAX_NONCES as u64).rev().collect();
-    assert_eq!(node.nonce_uses(sender, &nonces).unwrap().unwrap(), expected);
-    assert_eq!(node.nonce_uses(sender, &[2]).unwrap().unwrap(), expected[2..]);
+    assert_eq!(node.nonce_uses(sender, &nonces).unwrap(), expected);
+    assert_eq!(node.nonce_uses(sender, &[2]).unwrap(), expected[2..]);
     let error_code = |params| call(&net.rpc(0), "synod_nonce_uses", params)["data"]["code"].clone();
     assert_eq!(error_code(json!([sender, nonces])), "limit_exceeded");
     assert_eq!(error_code(json!([sender, [0], "next"])), "malformed");
 }
 
 #[test]
-fn an_older_node_gives_no_result_and_an_endless_response_is_cut_off() {
+fn a_rejected_lookup_is_an_error_and_an_endless_response_is_cut_off() {
     let (net, _) = Net::up(&ONE_NODE);
     let proxy = FalsifyingProxy::in_front_of(net.rpc(0));
     let node = client(&proxy.url);
     proxy.respond_with(|_| Err(Refusal::new(ErrorCode::MethodNotFound, "Method not found")));
-    assert_eq!(node.nonce_uses(Address::ZERO, &[0]).unwrap(), None);
+    node.nonce_uses(Address::ZERO, &[0]).unwrap_err();
 
     let items = [1, 1, 7].map(|nonce| NonceUse {
         nonce,
@@ -87,6 +87,6 @@ fn an_older_node_gives_no_result_and_an_endless_response_is_cut_off() {
         let cursor = counter.fetch_add(1, Ordering::Relaxed).to_string();
         Ok(json!({ "items": items, "next_cursor": cursor, "height": 9, "base_height": 0 }))
     });
-    assert_eq!(node.nonce_uses(Address::ZERO, &[0, 1]).unwrap().unwrap(), items[..1]);
+    assert_eq!(node.nonce_uses(Address::ZERO, &[0, 1]).unwrap(), items[..1]);
     assert!(requests.load(Ordering::Relaxed) < 1_000);
 }

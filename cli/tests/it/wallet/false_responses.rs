@@ -97,11 +97,10 @@ fn refusal_with(code: ErrorCode) -> Answer {
     Err(Refusal::new(code, "no"))
 }
 
-fn respond_as_an_earlier_release(call: &Call<'_>) -> Answer {
+fn refuse_proofs(call: &Call<'_>) -> Answer {
     match call.method {
         "synod_inclusion" | "synod_epochs" => refusal_with(ErrorCode::MethodNotFound),
         "synod_proof" if call.params.get(1).is_some() => refusal_with(ErrorCode::Malformed),
-        "synod_history" if call.params.get(3).is_some() => refusal_with(ErrorCode::Malformed),
         _ => call.forward(),
     }
 }
@@ -215,11 +214,8 @@ fn a_response_is_reported_as_proven_refuted_or_not_checked() {
     assert!(text.contains("not checked") && !text.contains("final"), "{text}");
     assert_eq!(world.run_via_proxy(&format!("{show} --checked")).error_code(5), "not_checked");
     assert_eq!(world.run_via_proxy(&(send_command("dev1") + " --timeout 1")).error_code(5), "still_pending");
-    proxy.respond_with(respond_as_an_earlier_release);
-    let unproven = world.run_via_proxy(&format!("{show} --checked"));
-    assert_eq!(unproven.error_code(5), "not_checked");
-    assert!(unproven.stderr.contains("a release before 0.8.0"), "{unproven:?}");
-    assert_eq!(world.run_via_proxy("wallet history dev1").error_code(3), "old_release");
+    proxy.respond_with(refuse_proofs);
+    assert_eq!(world.run_via_proxy(&format!("{show} --checked")).error_code(5), "not_checked");
     proxy.respond_with(|call| call.forward());
     assert_eq!(world.run_via_proxy(&send_command("dev1")).json()["checked"], true);
 

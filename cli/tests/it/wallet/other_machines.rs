@@ -376,7 +376,7 @@ fn the_risk_of_missing_transactions_is_accepted_once_and_only_for_those() {
 }
 
 #[test]
-fn a_node_without_the_lookup_by_nonce_is_searched_through_the_history() {
+fn a_rejected_lookup_by_nonce_gives_neither_a_receipt_nor_a_second_payment() {
     let fixture = WalletFixture::open(false);
     let rent = reference_command(&fixture, 0, "rent");
     let paid = json_elsewhere(&fixture, &rent);
@@ -384,7 +384,12 @@ fn a_node_without_the_lookup_by_nonce_is_searched_through_the_history() {
         "synod_nonce_uses" => Err(Refusal::new(ErrorCode::MethodNotFound, "no such method")),
         _ => call.forward(),
     });
+    let repeated = fixture.run(&format!("{rent} --timeout 1"));
+    assert_ne!(repeated.code, 0, "{repeated:?}");
+
+    fixture.proxy.respond_with(|call| call.forward());
     assert_eq!(fixture.json(&rent)["id"], paid["id"]);
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
 }
 
 #[test]

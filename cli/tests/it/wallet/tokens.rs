@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::{Value, json};
-use synod_api::types::{ErrorCode, Refusal};
 use synod_types::Address;
 use synod_vm::bench::assembler::assemble;
 
@@ -82,21 +81,16 @@ fn assert_history_reads_only_the_notes_that_it_shows(net: &Net) {
 
 fn assert_balance_finds_a_token_from_one_transfer(net: &Net, token: Address) {
     let proxy = FalsifyingProxy::in_front_of(net.rpc(0));
-    for (is_of_release_0_8, expected_items) in [(false, 1), (true, 200)] {
-        let items = Arc::new(AtomicUsize::new(0));
-        let counted = Arc::clone(&items);
-        proxy.respond_with(move |call| {
-            if is_of_release_0_8 && call.params[3] == "distinct_tokens" {
-                return Err(Refusal::new(ErrorCode::Malformed, "unknown kinds"));
-            }
-            let response = call.forward()?;
-            counted.fetch_add(response["items"].as_array().map_or(0, Vec::len), Ordering::Relaxed);
-            Ok(response)
-        });
-        let balances = net.json(&["wallet", "balance", "dev5", "--rpc", &proxy.url]);
-        assert_eq!(balances["accounts"][0]["other_tokens"], json!([token.to_string()]));
-        assert_eq!(items.load(Ordering::Relaxed), expected_items);
-    }
+    let items = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&items);
+    proxy.respond_with(move |call| {
+        let response = call.forward()?;
+        counted.fetch_add(response["items"].as_array().map_or(0, Vec::len), Ordering::Relaxed);
+        Ok(response)
+    });
+    let balances = net.json(&["wallet", "balance", "dev5", "--rpc", &proxy.url]);
+    assert_eq!(balances["accounts"][0]["other_tokens"], json!([token.to_string()]));
+    assert_eq!(items.load(Ordering::Relaxed), 1);
 }
 
 fn pay(net: &Net, asset: &str, more: &[&str]) -> Ran {

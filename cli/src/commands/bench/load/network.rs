@@ -118,7 +118,9 @@ impl Network {
     fn up(mut own: TemporaryNetwork, options: &Options) -> Outcome<Self> {
         own.endpoints = own.testnet.up(options).map_err(start_failure)?.endpoints.nodes;
         let urls = own.endpoints.iter().map(|node| Url::parse(&node.rpc));
-        let nodes = urls.collect::<Result<_, _>>().map_err(|error| Failure::failed(codes::BENCH, error))?;
+        let nodes = urls
+            .collect::<Result<_, _>>()
+            .map_err(|error| Failure::failed(codes::BENCH, error.to_string()))?;
         Ok(Self { nodes, own: Some(own) })
     }
 

@@ -57,7 +57,7 @@ impl Explanation {
             }
             Err(_) => return Some(Self { failure: outer_reason(None), cause: None }),
         };
-        // Older nodes do not send `cause`, so the CLI applies the rule itself.
+        // A faulty node's `cause` may be out of range, so the CLI applies the rule itself.
         let Some(index @ 1..) = trace.find_cause() else {
             return Some(Self { failure: outer_reason(trace.reason.as_deref()), cause: None });
         };

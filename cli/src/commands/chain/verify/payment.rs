@@ -35,7 +35,9 @@ pub(super) fn parse_expected_amount(context: &Context, text: &str, token: Option
     let decimals = decimals.ok_or_else(|| {
         bad_amount("the token's decimals are unknown, and a proof does not show them".to_owned())
     })?;
-    Units::named(std::iter::once("tokens".to_owned()), decimals).read(digits).map_err(bad_amount)
+    Units::named(std::iter::once("tokens".to_owned()), decimals)
+        .read(digits)
+        .map_err(|error| bad_amount(error.to_string()))
 }
 
 pub(super) fn write_payment(payment: &ProvenPayment, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {

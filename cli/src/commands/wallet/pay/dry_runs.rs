@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use synod_api::codes;
-use synod_api::types::{AccountView, BlockReference, CallRequest, ErrorCode};
+use synod_api::types::{AccountView, BlockReference, CallRequest};
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_pool::Rejection;
 use synod_types::rules::Who;
@@ -20,7 +20,7 @@ use synod_wallet::tokens::Token;
 
 use super::Paying;
 use crate::client::batch::BATCH;
-use crate::client::{CallError, local_refusal_failure};
+use crate::client::local_refusal_failure;
 use crate::paying::dry_run::{
     call_request_for_transfer, inexact_delivery_warning, payment_gas_limit, token_transfer_gas_limit,
 };
@@ -65,12 +65,7 @@ impl Paying<'_> {
         if self.signer.signs_as_ethereum() && self.fees.valid_until.is_some() {
             return Err(expiry_unsupported_error());
         }
-        let rules = match self.payment.session.node.rules(Some(account.address), None) {
-            Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => {
-                return Err(self.payment.session.node.old_release_failure());
-            }
-            rules => rules?,
-        };
+        let rules = self.payment.session.node.rules(Some(account.address), None)?;
         let settings = &rules.settings;
         let next = Height(rules.height.0.saturating_add(1));
         if self.signer.signs_as_ethereum() && !settings.ethereum_transactions {
