@@ -3,10 +3,11 @@
 
 use serde_json::{Value, json};
 use synod_api::client::{self, Url, http};
+use synod_test_features::wait::until;
 
 use crate::support;
 use crate::support::Home;
-use crate::support::deadline::{WaitInTime, request_timeout, until};
+use crate::support::deadline::{WaitInTime, request_timeout};
 use crate::support::net::Net;
 
 /// Runs a bench until its measured period contains the progress that `has_progress` awaits, and returns that result. On a

@@ -4,8 +4,9 @@ use std::fs;
 use std::process::{Command, Stdio};
 
 use synod_node::config::MINING_PRIORITY_VARIABLE;
+use synod_test_features::wait::until;
 
-use crate::support::deadline::{RunInTime, until};
+use crate::support::deadline::RunInTime;
 use crate::support::node::FakeNode;
 use crate::support::process::{self, Node, init_arguments, ports};
 use crate::support::{Home, find_on_path, report_skipped};

@@ -4,10 +4,10 @@ use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
 use serde_json::{Value, json};
+use synod_test_features::wait::DEADLINE;
 use synod_types::test_accounts::WELL_KNOWN;
 
 use crate::support::call_rpc;
-use crate::support::deadline::DEADLINE;
 use crate::support::net::Net;
 use crate::support::watch::Watcher;
 

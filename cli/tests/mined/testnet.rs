@@ -4,8 +4,9 @@
 use std::io::Write as _;
 
 use serde_json::Value;
+use synod_test_features::wait::{DEADLINE, poll};
 
-use crate::support::deadline::{DEADLINE, RunInTime, poll};
+use crate::support::deadline::RunInTime;
 use crate::support::net::{Net, logs, testnet_up_arguments};
 use crate::support::socket::Subscriber;
 use crate::support::{port_flags, ran};

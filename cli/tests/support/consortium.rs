@@ -8,8 +8,9 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 use synod_api::client::{Url, http};
 use synod_ledger::testing;
+use synod_test_features::wait::poll;
 
-use super::deadline::{RunInTime, poll, request_timeout};
+use super::deadline::{RunInTime, request_timeout};
 use super::process::Node;
 use super::{Home, Ran, ports, ran};
 

@@ -1,46 +1,16 @@
-//! Gives every wait of the CLI's tests the same deadline.
-//!
-//! A test waits for an event, such as a condition, a line of output or the end of a process, and never for a fixed
-//! time. The deadline only turns a hang into a failure with a message.
+//! Applies the tests' deadline to child processes and to requests.
 
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use synod_api::client::RequestTimeout;
-
-/// The longest wait for one event. A busy or stalled machine must not reach it.
-pub const DEADLINE: Duration = Duration::from_secs(300);
-
-/// The pause after the first check of a condition, and the amount by which each further pause grows.
-const PAUSE_STEP: Duration = Duration::from_millis(15);
-/// The longest pause between two checks. Most checks start a process, which takes CPU time from the nodes.
-const LONGEST_PAUSE: Duration = Duration::from_millis(200);
+use synod_test_features::wait::DEADLINE;
 
 /// Returns the timeout for an HTTP request or a WebSocket message.
 pub fn request_timeout() -> RequestTimeout<'static> {
     RequestTimeout::of(DEADLINE)
-}
-
-/// Repeats `check` until it returns a value. Returns `None` at the deadline.
-pub fn poll<T>(mut check: impl FnMut() -> Option<T>) -> Option<T> {
-    let begun = Instant::now();
-    let mut pause = PAUSE_STEP;
-    loop {
-        let found = check();
-        if found.is_some() || begun.elapsed() > DEADLINE {
-            return found;
-        }
-        std::thread::sleep(pause);
-        pause = LONGEST_PAUSE.min(pause + PAUSE_STEP);
-    }
-}
-
-/// Waits until a condition holds. `what` names the condition in the failure's message.
-#[track_caller]
-pub fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    assert!(poll(|| holds().then_some(())).is_some(), "timed out waiting for {what}");
 }
 
 /// Runs `wait`, which blocks on the output or the end of the child process `pid`. At the deadline, kills that

@@ -32,8 +32,9 @@ use std::process::{Child, Command, Output, Stdio};
 
 use serde_json::Value;
 use synod_node::config::{MINING_PRIORITY_VARIABLE, THREADS_VARIABLE};
+use synod_test_features::wait::poll;
 
-use self::deadline::{RunInTime, WaitInTime, poll, request_timeout};
+use self::deadline::{RunInTime, WaitInTime, request_timeout};
 pub use self::port_pool::ports;
 
 /// A temporary home, and the command in it.

@@ -6,9 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde_json::{Value, json};
 use synod_api::client::{self, Url, http};
+use synod_test_features::wait::{DEADLINE, poll};
 use synod_types::test_accounts::WELL_KNOWN;
 
-use super::deadline::{DEADLINE, RunInTime, poll, request_timeout};
+use super::deadline::{RunInTime, request_timeout};
 use super::{Ran, node_environment, port_flags, ran, retry_until_ready};
 
 /// A payment. `--rpc` selects the node.

@@ -15,6 +15,7 @@ use synod_api::types::{
     PoolView, ReceiptView, RulesView, SolveOutcome, SolveView, StatusView, SubmitOutcome, SubmitView,
     TemplateView, TransactionStatus, TransactionStatusView, TransactionView,
 };
+use synod_test_features::wait::DEADLINE;
 use synod_types::address::parse_address;
 use synod_types::amount::{GWEI, SYN};
 use synod_types::claim::Claim;
@@ -250,7 +251,7 @@ impl FakeNode {
     fn wait_until(&self, holds: impl Fn(&State) -> bool) {
         let guard = self.state.0.lock().unwrap();
         let (_guard, timeout) =
-            self.state.1.wait_timeout_while(guard, super::deadline::DEADLINE, |state| !holds(state)).unwrap();
+            self.state.1.wait_timeout_while(guard, DEADLINE, |state| !holds(state)).unwrap();
         assert!(!timeout.timed_out(), "the command never came so far");
     }
 }

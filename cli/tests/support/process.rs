@@ -3,9 +3,10 @@
 use std::process::{Child, Command};
 
 use serde_json::Value;
+use synod_test_features::wait::poll;
 
 use super::Home;
-use super::deadline::{WaitInTime, poll};
+use super::deadline::WaitInTime;
 
 /// A node's process, killed with the test.
 pub struct Node(pub Child);

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use synod_api::client::{HttpError, Url, WebSocket};
+use synod_test_features::wait::DEADLINE;
 
-use super::deadline::{DEADLINE, request_timeout};
+use super::deadline::request_timeout;
 
 /// The most unread messages.
 const WAITING: usize = 1 << 16;

@@ -9,9 +9,10 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, Signal, kill_process};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{LocalModes, tcgetattr};
+use synod_test_features::wait::DEADLINE;
 
 use super::Home;
-use super::deadline::{DEADLINE, WaitInTime};
+use super::deadline::WaitInTime;
 
 /// A command that runs on a terminal of its own.
 pub struct Terminal {

@@ -6,9 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde_json::{Value, json};
 use synod_api::types::{ErrorCode, Refusal};
+use synod_test_features::wait::until;
 use synod_types::{Address, B256, Bytes, Transaction};
 
-use super::deadline::{RunInTime, WaitInTime, until};
+use super::deadline::{RunInTime, WaitInTime};
 use super::falsifying_proxy::FalsifyingProxy;
 use super::net::Net;
 use super::process::{self, Node};

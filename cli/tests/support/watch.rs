@@ -6,8 +6,8 @@ use std::sync::mpsc::{Receiver, sync_channel};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+use synod_test_features::wait::DEADLINE;
 
-use super::deadline::DEADLINE;
 use super::net::Net;
 use super::process::Node;
 

@@ -3,7 +3,6 @@
 use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use synod_ledger::execution::Proposal;
 use synod_ledger::testing::{account, genesis};
@@ -11,10 +10,8 @@ use synod_ledger::{Ledger, LoggedHistory, Options};
 use synod_log::blocks::{BlockLog, OpenedBlocks};
 use synod_log::disk::{Disk, DiskError, DiskFile, RealDisk, RealFile};
 use synod_log::{LogOptions, Salt};
+use synod_test_features::wait::DEADLINE;
 use synod_types::{Block, Height, UnixMillis};
-
-/// The longest wait for one event. A busy or stalled machine must not reach it.
-const DEADLINE: Duration = Duration::from_secs(120);
 
 /// Holds a sync back. While the gate is closed, the next sync reports that it waits, and waits.
 #[derive(Debug, Clone, Default)]

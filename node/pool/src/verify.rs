@@ -338,11 +338,10 @@ impl Remembered {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use synod_test_features::wait::DEADLINE;
+
     use super::*;
     use crate::fixture::{CHAIN, Terms, signed};
-
-    /// The longest wait for one event. A busy or stalled machine must not reach it.
-    const DEADLINE: Duration = Duration::from_secs(120);
 
     fn batch(count: u64) -> Vec<Transaction> {
         (0..count).map(|nonce| signed(&Terms { nonce, ..Terms::default() })).collect()

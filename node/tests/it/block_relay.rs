@@ -7,11 +7,10 @@ use synod_network::{
     Network, NetworkConfig, NetworkEvent, NetworkEvents, NetworkKey, NetworkLimits, PeerAddress, Topic,
     Verdict,
 };
+use synod_test_features::async_wait::with_deadline;
 use synod_types::{Block, Genesis, Height};
 
-use crate::support::{
-    RunningNode, folder_with, follower, free_port, genesis, miner, with_deadline, with_peer,
-};
+use crate::support::{RunningNode, folder_with, follower, free_port, genesis, miner, with_peer};
 
 const BITS: u32 = 0x1f0f_ffff;
 

@@ -5,11 +5,12 @@ use jsonrpsee_core::client::{ClientT, Error};
 use jsonrpsee_http_client::HttpClient;
 use serde_json::{Value, json};
 use synod_ledger::testing::deploying;
+use synod_test_features::async_wait::{until, until_some};
 use synod_types::amount::{GWEI, SYN};
 use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest};
 use synod_types::{Address, B256, Bytes, Gas, Genesis, U256};
 
-use crate::support::{self, RunningNode, folder_with, miner, poll, until};
+use crate::support::{self, RunningNode, folder_with, miner};
 
 /// Without call data it reverts with one byte. Otherwise it stores the first word in slot 0, emits it with the topic 7,
 /// and returns it.
@@ -83,7 +84,7 @@ impl Tool {
 
     /// Waits for the receipt of a transaction.
     pub(crate) async fn receipt(&self, hash: &Value) -> Value {
-        poll("a receipt", async || {
+        until_some("a receipt", async || {
             let receipt = self.request("eth_getTransactionReceipt", json!([hash])).await;
             Some(receipt).filter(|receipt| !receipt.is_null())
         })

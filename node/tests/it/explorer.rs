@@ -7,8 +7,7 @@ use std::sync::Arc;
 
 use synod_node::config::Config;
 use synod_node::web::{Page, ReadyView, WebServer};
-
-use crate::support::DEADLINE;
+use synod_test_features::wait::DEADLINE;
 
 /// The web server of a node with these settings, on a free port of the same address.
 async fn server(listen: &str, page: Option<bool>, hosts: &[&str]) -> WebServer {

@@ -4,6 +4,7 @@
 use alloy_primitives::hex;
 use serde_json::{Value, json};
 use synod_node::config::Config;
+use synod_test_features::async_wait::until_some;
 use synod_types::amount::GWEI;
 use synod_types::genesis::Contract;
 use synod_types::{Address, B256, Gas, Genesis, U256};
@@ -46,17 +47,12 @@ async fn mine(tool: &Tool, to: Address, words: [u64; 2], gas: u128) -> Value {
     let data = words.map(|word| hex::encode(B256::from(U256::from(word)))).concat();
     let call = json!({ "from": ME, "to": to, "data": format!("0x{data}"), "gas": quantity(gas) });
     let hash = tool.request("eth_sendTransaction", json!([call])).await;
-    let included = async {
-        loop {
-            let mut transaction = tool.request("eth_getTransactionByHash", json!([hash])).await;
-            let head = number(&tool.request("eth_blockNumber", json!([])).await);
-            if !transaction["blockNumber"].is_null() && number(&transaction["blockNumber"]) <= head {
-                return transaction["blockNumber"].take();
-            }
-            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(crate::support::DEADLINE, included).await.unwrap()
+    until_some("the transaction's block", async || {
+        let mut transaction = tool.request("eth_getTransactionByHash", json!([hash])).await;
+        let head = number(&tool.request("eth_blockNumber", json!([])).await);
+        Some(transaction["blockNumber"].take()).filter(|block| !block.is_null() && number(block) <= head)
+    })
+    .await
 }
 
 fn range(from: &Value, to: &Value) -> Value {

@@ -5,9 +5,10 @@
 use std::path::Path;
 
 use serde_json::{Value, json};
+use synod_test_features::async_wait::until;
 use synod_types::Address;
 
-use crate::support::{RunningNode, folder_with, follower, genesis, miner, until, with_peer};
+use crate::support::{RunningNode, folder_with, follower, genesis, miner, with_peer};
 
 const SEGMENT: &str = "blocks/0000000000.seg";
 /// The first frame's place in a segment.

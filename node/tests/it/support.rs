@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use jsonrpsee_core::client::ClientT;
 use jsonrpsee_http_client::{HttpClient, HttpClientBuilder};
@@ -12,41 +12,17 @@ use synod_network::{NetworkKey, PeerAddress};
 use synod_node::config::{Config, MiningConfig, MiningPriority, threads_from_environment};
 use synod_node::driver::{Node, Reason};
 use synod_node::identity::write_plain;
+use synod_test_features::async_wait::{until_some, with_deadline};
+use synod_test_features::wait::DEADLINE;
 use synod_types::address::address_of;
 use synod_types::amount::{GWEI, SYN};
 use synod_types::genesis::{Fees, Genesis, Limits, Ordering, ProofOfWork};
 use synod_types::{Address, B256, Bytes, Gas, NativeTransaction, SecretKey, Transaction, U256, UnixMillis};
 use tempfile::TempDir;
 
-/// The longest wait for one event. A busy or stalled machine must not reach it.
-pub(crate) const DEADLINE: Duration = Duration::from_secs(300);
-
 /// Returns the timeout for an HTTP request or a WebSocket message.
 pub(crate) fn request_timeout() -> RequestTimeout<'static> {
     RequestTimeout::of(DEADLINE)
-}
-
-/// Waits for a future. `what` names the awaited event in the failure's message.
-pub(crate) async fn with_deadline<T>(what: &str, future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(DEADLINE, future).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"))
-}
-
-/// Repeats `check` until it returns a value.
-pub(crate) async fn poll<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T {
-    let polling = async {
-        loop {
-            if let Some(found) = check().await {
-                return found;
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    with_deadline(what, polling).await
-}
-
-/// Waits until a condition holds.
-pub(crate) async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    poll(what, async || holds().await.then_some(())).await;
 }
 
 /// The key of the only account with money.
@@ -180,7 +156,7 @@ impl RunningNode {
         holds: impl Fn(&Value) -> bool,
     ) -> Value {
         let what = format!("the expected result of {method}");
-        poll(&what, async || Some(self.call(method, parameters.clone()).await).filter(&holds)).await
+        until_some(&what, async || Some(self.call(method, parameters.clone()).await).filter(&holds)).await
     }
 
     pub(crate) async fn status_until(&self, holds: impl Fn(&Value) -> bool) -> Value {

@@ -5,11 +5,12 @@ use std::os::unix::fs::FileExt;
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
+use synod_test_features::wait::{poll, until};
 use synod_types::{B256, Bytes, Header, U256};
 
 use crate::init::Node;
 use crate::join::invitations::{Person, SHOP, words};
-use crate::support::deadline::{RunInTime, poll, until};
+use crate::support::deadline::RunInTime;
 use crate::support::node::{FakeNode, genesis};
 use crate::support::terminal::Terminal;
 use crate::support::{Ran, call_rpc, ran};

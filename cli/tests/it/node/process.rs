@@ -9,10 +9,11 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use synod_api::types::TemplateView;
 use synod_consensus_core::pow::Target;
+use synod_test_features::wait::{DEADLINE, poll};
 use synod_types::Header;
 
 use crate::support;
-use crate::support::deadline::{DEADLINE, RunInTime, WaitInTime, poll, with_kill_deadline};
+use crate::support::deadline::{RunInTime, WaitInTime, with_kill_deadline};
 use crate::support::net::Net;
 use crate::support::process::{Node, until};
 use crate::support::{Home, Ran};

@@ -10,8 +10,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::Deserialize;
 use serde_json::{Value, json};
+use synod_test_features::wait::poll;
 
-use crate::support::deadline::{RunInTime, poll};
+use crate::support::deadline::RunInTime;
 use crate::support::net::{logs, testnet_up_arguments};
 use crate::support::process::{self, Node};
 use crate::support::{Home, call_rpc, port_flags, ran};

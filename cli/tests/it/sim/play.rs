@@ -5,10 +5,10 @@ use std::net::TcpStream;
 
 use serde_json::{Value, json};
 use synod_sim::scene::PUZZLES;
+use synod_test_features::wait::DEADLINE;
 
 use crate::support::Home;
 use crate::support::browser::Browser;
-use crate::support::deadline::DEADLINE;
 use crate::support::net::Net;
 use crate::support::process::Node;
 

@@ -4,11 +4,12 @@
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
+use synod_test_features::wait::until;
 use synod_testnet::wallet_copy::WalletLock;
 
 use crate::support;
 use crate::support::Home;
-use crate::support::deadline::{WaitInTime, until};
+use crate::support::deadline::WaitInTime;
 use crate::support::net::Net;
 use crate::support::node::FakeNode;
 

@@ -11,8 +11,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+use synod_test_features::wait::poll;
 
-use crate::support::deadline::poll;
 use crate::support::majority;
 use crate::support::net::Net;
 

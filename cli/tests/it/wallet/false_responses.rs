@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex};
 
 use serde_json::{Value, json};
 use synod_api::types::{ErrorCode, Refusal};
+use synod_test_features::wait::DEADLINE;
 use synod_types::{Address, B256};
 
-use crate::support::deadline::DEADLINE;
 use crate::support::falsifying_proxy::{Answer, Call, FalsifyingProxy};
 use crate::support::net::Net;
 use crate::support::{Home, Ran, call_rpc, ran, token};

@@ -1,9 +1,9 @@
 //! Tests what the wallet does when the user follows a rejection or a reorganisation with another command.
 
 use serde_json::Value;
+use synod_test_features::wait::until;
 use synod_wallet::{Endpoint, ErrorKind, U256, Wallet};
 
-use crate::support::deadline::until;
 use crate::support::node::FakeNode;
 use crate::support::wallet_fixture::{ProxyMode, WalletFixture, person};
 use crate::support::{Home, call_rpc};

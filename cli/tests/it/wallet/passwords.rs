@@ -5,9 +5,9 @@ use std::path::Path;
 use rustix::process::Signal;
 use synod_files::password::Password;
 use synod_node::identity;
+use synod_test_features::wait::poll;
 
 use crate::support::Home;
-use crate::support::deadline::poll;
 use crate::support::node::FakeNode;
 use crate::support::terminal::Terminal;
 

@@ -8,9 +8,10 @@ use std::io::{BufRead, BufReader};
 use std::process::Child;
 
 use serde_json::{Value, json};
+use synod_test_features::wait::until;
 use synod_types::amount::SYN;
 
-use crate::support::deadline::{RunInTime, WaitInTime, until, with_kill_deadline};
+use crate::support::deadline::{RunInTime, WaitInTime, with_kill_deadline};
 use crate::support::net::Net;
 use crate::support::node::{FakeNode, SubmitFault, genesis};
 use crate::support::terminal::Terminal;

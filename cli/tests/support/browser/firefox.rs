@@ -5,10 +5,10 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
+use synod_test_features::wait::poll;
 use tungstenite::{Message, WebSocket};
 
 use super::{Click, Driver, RESPONSE_DEADLINE, Tab};
-use crate::support::deadline::poll;
 use crate::support::process::Node;
 use crate::support::{find_on_path, report_skipped};
 

@@ -7,10 +7,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use synod_test_features::wait::{DEADLINE, until};
 
 use self::chromium::Chromium;
 use self::firefox::Firefox;
-use super::deadline::{DEADLINE, until};
 
 /// The longest wait for a browser's response. A wait inside the page must time out first, because its failure shows
 /// the page's text.

@@ -1,18 +1,17 @@
 //! Builds a mined chain with one maximally full block of each kind: events, token transfers, calls, data and
 //! transactions.
 
-use std::time::{Duration, Instant};
-
 use alloy_primitives::{address, hex};
 use serde_json::{Value, json};
 use synod_api::client::{self, Url, http};
 use synod_api::types::Refusal;
+use synod_test_features::wait::poll;
 use synod_types::amount::{GWEI, SYN};
 use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest};
 use synod_types::genesis::Contract;
 use synod_types::{Address, Gas, Genesis, U256};
 
-use crate::support::{DEADLINE, request_timeout};
+use crate::support::request_timeout;
 
 /// The node signs for it.
 pub(super) const UNLOCKED: Address = address!("f39Fd6e51aad88F6F4ce6aB8827279cffFb92266");
@@ -107,16 +106,11 @@ impl FullChain {
         .unwrap()
     }
 
-    /// Asks until the answer fits.
+    /// Repeats a request until its result fits.
     fn poll_until(&self, method: &str, params: &Value, fits: impl Fn(&Value) -> bool) -> Value {
-        let begun = Instant::now();
-        loop {
-            match self.try_request(method, params.clone()) {
-                Ok(answer) if fits(&answer) => return answer,
-                other => assert!(begun.elapsed() < DEADLINE, "{method}: {other:?}"),
-            }
-            std::thread::sleep(Duration::from_millis(10));
-        }
+        let request = || self.try_request(method, params.clone());
+        let found = poll(|| request().ok().filter(&fits));
+        found.unwrap_or_else(|| panic!("timed out waiting for the result of {method}: {:?}", request()))
     }
 
     fn mine(&mut self, transactions: &[String]) {

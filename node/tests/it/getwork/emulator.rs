@@ -13,8 +13,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use sha2::{Digest, Sha256};
-
-use crate::support::DEADLINE;
+use synod_test_features::wait::DEADLINE;
 
 /// The first request of both miners.
 pub const GBT_REQUEST: &str = "{\"method\": \"getblocktemplate\", \"params\": [{\"capabilities\": [\"coinbasetxn\", \"coinbasevalue\", \"longpoll\", \"workid\"], \"rules\": [\"segwit\"]}], \"id\":0}\r\n";

@@ -4,14 +4,13 @@
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
-use std::time::{Duration, Instant};
 
 use rand_chacha::ChaCha20Rng;
 use rand_core::{Rng, SeedableRng};
+use synod_test_features::wait::{DEADLINE, poll};
 
 use super::emulator::{Connection, GBT_REQUEST, GETWORK_REQUEST, Kind, Work};
 use super::{Running, blocking};
-use crate::support::DEADLINE;
 
 /// More than there are places.
 const IDLERS: usize = 400;
@@ -26,14 +25,11 @@ const AUTHORIZATION: &str = "Authorization: Basic bWluZXI6c2VjcmV0\r\n";
 /// A miner is served, after a moment if its address has just misbehaved.
 fn assert_miner_is_served(address: SocketAddr) {
     let mut connection = Connection::new(address, Kind::Minerd, "miner", "secret");
-    let begun = Instant::now();
-    let reply = loop {
-        assert!(begun.elapsed() < DEADLINE, "the miner is still rate-limited");
-        match connection.post("/", GETWORK_REQUEST).unwrap() {
-            reply if reply.status == 429 => std::thread::sleep(Duration::from_millis(20)),
-            reply => break reply,
-        }
-    };
+    let served = poll(|| {
+        let reply = connection.post("/", GETWORK_REQUEST).unwrap();
+        (reply.status != 429).then_some(reply)
+    });
+    let reply = served.expect("timed out waiting for the end of the miner's rate limit");
     Work::decode(&reply.json["result"]);
 }
 

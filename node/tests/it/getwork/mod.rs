@@ -11,10 +11,11 @@ use emulator::{Connection, Failed, GBT_REQUEST, GETWORK_REQUEST, Kind, Miner, Wo
 use serde_json::{Value, json};
 use synod_node::config::Config;
 use synod_node::getwork::{GetworkConfig, Password};
+use synod_test_features::async_wait::until;
 use synod_types::address::format_address;
 use synod_types::{Address, Genesis, U256};
 
-use crate::support::{RunningNode, folder_with, follower, free_port, genesis, signed, transfer, until};
+use crate::support::{RunningNode, folder_with, follower, free_port, genesis, signed, transfer};
 
 /// About 16,000 hashes for a block: some work, but quick even with a simple hash function.
 const BITS: u32 = 0x1f03_fffc;

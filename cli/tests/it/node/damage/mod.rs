@@ -19,10 +19,10 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use synod_log::disk::Choices;
+use synod_test_features::wait::DEADLINE;
 
 use self::networks::{Process, TIP, copy, older_copy_path, remove, status};
 use crate::chain::long_history::{call, text};
-use crate::support::deadline::DEADLINE;
 use crate::support::net::{Net, logs};
 
 const NODES: [&str; 3] = ["whole", "pruned", "joined"];

@@ -16,10 +16,10 @@ mod tree;
 use std::process::Output;
 
 use serde_json::{Value, json};
+use synod_test_features::wait::poll;
 use synod_types::test_accounts;
 
 use crate::support::browser::Browser;
-use crate::support::deadline::poll;
 use crate::support::net::Net;
 use crate::support::socket::Socket;
 use crate::support::token;

@@ -8,10 +8,11 @@ mod alerts;
 mod expected;
 mod payments;
 
+use synod_test_features::wait::poll;
+
 use self::expected::{Chain, Role, Verdicts};
 use self::payments::{Load, Payer};
 use crate::support::consortium::{Consortium, FUNDED_ACCOUNTS};
-use crate::support::deadline::poll;
 
 /// Defines one test for each row.
 macro_rules! rows {

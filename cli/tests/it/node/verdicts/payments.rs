@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 use synod_api::client::{self, RequestTimeout, Url, http};
 use synod_ledger::execution::Rules;
 use synod_ledger::testing;
+use synod_test_features::wait::poll;
 use synod_types::{Bytes, SecretKey};
 
 use crate::support::consortium::Consortium;
-use crate::support::deadline::poll;
 
 /// How long a payment that must not become final is watched. No event shows that it never will, and a slow machine can
 /// only make this check pass.

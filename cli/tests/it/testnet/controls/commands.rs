@@ -5,12 +5,12 @@ use std::process::Stdio;
 use alloy_primitives::{hex, keccak256};
 use serde_json::json;
 use synod_api::types::CONSOLE_ADDRESS;
+use synod_test_features::wait::until;
 use synod_types::amount::SYN;
 use synod_types::test_accounts::WELL_KNOWN;
 use synod_types::{Address, U256};
 
 use super::{Controlled, DAY, ONE_NODE, number};
-use crate::support::deadline::until;
 use crate::support::process::Node;
 use crate::support::watch::Watcher;
 

@@ -4,11 +4,11 @@ use std::io::Write;
 use std::net::TcpStream;
 
 use serde_json::{Value, json};
+use synod_test_features::wait::until;
 use synod_types::test_accounts::WELL_KNOWN;
 use synod_types::{Address, U256};
 
 use super::{Controlled, DAY, ONE_NODE, number};
-use crate::support::deadline::until;
 
 impl Controlled {
     /// Calls a method, and returns the seconds between each new block and its parent.
