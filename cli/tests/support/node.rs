@@ -19,7 +19,6 @@ use synod_test_features::wait::DEADLINE;
 use synod_types::address::parse_address;
 use synod_types::amount::{GWEI, SYN};
 use synod_types::claim::Claim;
-use synod_types::genesis::{Ordering, ProofOfWork};
 use synod_types::rules::Settings;
 use synod_types::transaction::Chain;
 use synod_types::{
@@ -257,25 +256,7 @@ impl FakeNode {
 }
 
 pub fn genesis(testnet: bool, salt: u8) -> Genesis {
-    Genesis {
-        chain_id: 7,
-        salt: B256::repeat_byte(salt),
-        time: UnixMillis(1_700_000_000_000),
-        ordering: Ordering::Pow,
-        ethereum_transactions: false,
-        members: Vec::new(),
-        alloc: BTreeMap::new(),
-        fees: Default::default(),
-        limits: Default::default(),
-        pow: ProofOfWork::testnet(0x207f_ffff),
-        testnet,
-        fork: Default::default(),
-        unprotected_transactions: false,
-        consortium: Default::default(),
-        payment_names: true,
-        left_out: None,
-        contracts: BTreeMap::new(),
-    }
+    Genesis { salt: B256::repeat_byte(salt), testnet, payment_names: true, ..Genesis::for_tests() }
 }
 
 type Shared = (Mutex<State>, Condvar);

@@ -3,10 +3,10 @@
 use synod_ledger::execution::committee::CHANGE_GAS;
 use synod_ledger::execution::{Proposal, intrinsic_gas};
 use synod_ledger::state::StateRead;
-use synod_ledger::testing::{account, genesis, key, running, signed, transfer};
+use synod_ledger::testing::{account, four_members, genesis, key, running, signed, transfer};
 use synod_ledger::{BlockHistory, Ledger, MemoryHistory, OpenError, Options};
 use synod_types::committee::{COMMITTEE_ADDRESS, CommitteeChange, EpochRecord, Member, SignedChange};
-use synod_types::genesis::{Member as First, Ordering};
+use synod_types::genesis::Ordering;
 use synod_types::{
     B256, Epoch, Gas, Genesis, Height, Position, SignedNative, Slot, Transaction, U256, UnixMillis,
     VerifiedTransaction,
@@ -15,8 +15,7 @@ use synod_types::{
 type Chain = Ledger<MemoryHistory>;
 
 fn four_member_genesis() -> Genesis {
-    let member = |number: u64| First { name: format!("m{number}"), key: key(100 + number).public() };
-    Genesis { ordering: Ordering::Pbft, members: (0..4).map(member).collect(), ..genesis() }
+    Genesis { ordering: Ordering::Pbft, members: four_members(100), ..genesis() }
 }
 
 fn begin() -> Chain {

@@ -3,12 +3,12 @@
 
 use synod_ledger::execution::{LeftOut, Proposal};
 use synod_ledger::state::StateRead;
-use synod_ledger::testing::{account, genesis, key, transfer};
+use synod_ledger::testing::{account, four_members, genesis, key, transfer};
 use synod_ledger::{Built, Ledger, MemoryHistory, Options};
 use synod_types::amount::{GWEI, SYN};
 use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::ethereum::{Authorization, EthereumKey, EthereumKind, EthereumRequest};
-use synod_types::genesis::{CREATE2_DEPLOYER, Contract, Member, Ordering};
+use synod_types::genesis::{CREATE2_DEPLOYER, Contract, Ordering};
 use synod_types::{
     Address, B256, Bytes, ForkName, Gas, Genesis, Transaction, U256, UnixMillis, VerifiedTransaction,
 };
@@ -140,8 +140,7 @@ fn a_native_account_cannot_delegate() {
 
 #[test]
 fn authorizations_are_applied_also_when_they_are_sent_to_the_committees_address() {
-    let members =
-        (0..4).map(|index| Member { name: format!("m{index}"), key: key(index).public() }).collect();
+    let members = four_members(0);
     let mut chain = open(Genesis { ordering: Ordering::Pbft, members, ..network(ForkName::Osaka) });
     let sent = authorizing(Authorization::signed(7, COUNTER, 0, &signer(2)), call(0, COMMITTEE_ADDRESS));
     extend(&mut chain, [signed_by(1, sent)]);

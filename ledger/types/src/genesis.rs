@@ -390,6 +390,31 @@ impl Genesis {
     pub fn initial_base_fee(&self) -> u128 {
         if self.consortium.free { 0 } else { self.fees.initial_base_fee.into() }
     }
+
+    /// Returns the genesis from which tests and benchmarks derive theirs: a proof-of-work test network at the lowest
+    /// difficulty, without accounts or optional rules. Some tests compare fixed hashes, so the values must not change.
+    #[doc(hidden)]
+    pub fn for_tests() -> Self {
+        Self {
+            chain_id: 7,
+            salt: B256::repeat_byte(3),
+            time: UnixMillis(1_700_000_000_000),
+            ordering: Ordering::Pow,
+            ethereum_transactions: false,
+            members: Vec::new(),
+            alloc: BTreeMap::new(),
+            fees: Fees::default(),
+            limits: Limits::default(),
+            pow: ProofOfWork::testnet(0x207f_ffff),
+            testnet: true,
+            fork: ForkName::default(),
+            unprotected_transactions: false,
+            contracts: BTreeMap::new(),
+            consortium: Consortium::default(),
+            payment_names: false,
+            left_out: None,
+        }
+    }
 }
 
 #[cfg(test)]
@@ -399,23 +424,10 @@ mod tests {
 
     fn sample() -> Genesis {
         Genesis {
-            chain_id: 7,
             salt: B256::repeat_byte(1),
-            time: UnixMillis(1_700_000_000_000),
-            ordering: Ordering::Pow,
-            ethereum_transactions: false,
-            members: Vec::new(),
             alloc: [(Address::repeat_byte(2), U256::from(SYN))].into(),
-            fees: Fees::default(),
-            limits: Limits::default(),
             pow: ProofOfWork::testnet(0x1f00_ffff),
-            testnet: true,
-            fork: Default::default(),
-            unprotected_transactions: false,
-            consortium: Default::default(),
-            payment_names: false,
-            left_out: None,
-            contracts: Default::default(),
+            ..Genesis::for_tests()
         }
     }
 

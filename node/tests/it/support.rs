@@ -16,8 +16,8 @@ use synod_test_features::async_wait::{until_some, with_deadline};
 use synod_test_features::wait::DEADLINE;
 use synod_types::address::address_of;
 use synod_types::amount::{GWEI, SYN};
-use synod_types::genesis::{Fees, Genesis, Limits, Ordering, ProofOfWork};
-use synod_types::{Address, B256, Bytes, Gas, NativeTransaction, SecretKey, Transaction, U256, UnixMillis};
+use synod_types::genesis::{Genesis, ProofOfWork};
+use synod_types::{Address, Bytes, Gas, NativeTransaction, SecretKey, Transaction, U256, UnixMillis};
 use tempfile::TempDir;
 
 /// Returns the timeout for an HTTP request or a WebSocket message.
@@ -34,22 +34,11 @@ pub(crate) fn key() -> SecretKey {
 pub(crate) fn genesis(bits: u32) -> Genesis {
     Genesis {
         chain_id: 77,
-        salt: B256::repeat_byte(3),
         time: UnixMillis(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64),
-        ordering: Ordering::Pow,
-        ethereum_transactions: false,
-        members: Vec::new(),
         alloc: [(address_of(&key().public()), U256::from(1_000 * SYN))].into(),
-        fees: Fees::default(),
-        limits: Limits::default(),
         pow: ProofOfWork { spacing_seconds: 1, half_life_seconds: 4, ..ProofOfWork::testnet(bits) },
-        testnet: true,
-        fork: Default::default(),
-        unprotected_transactions: false,
-        consortium: Default::default(),
         payment_names: true,
-        left_out: None,
-        contracts: Default::default(),
+        ..Genesis::for_tests()
     }
 }
 

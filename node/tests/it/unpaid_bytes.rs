@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use synod_ledger::execution::{Proposal, intrinsic_gas};
 use synod_ledger::state::{StateRead, View};
-use synod_ledger::testing::{account, genesis, key, signed, unsigned};
+use synod_ledger::testing::{account, four_members, genesis, key, signed, unsigned};
 use synod_ledger::{Ledger, MemoryHistory, Options};
 use synod_pool::{
     AccountState, AccountView, BlockCapacity, ChainRules, Changed, NewTip, Offers, Origin, Pool, PoolLimits,
@@ -19,7 +19,7 @@ use synod_types::amount::{GWEI, SYN};
 use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::ethereum::{Authorization, EthereumKey, EthereumKind, EthereumRequest};
 use synod_types::fork::ForkName;
-use synod_types::genesis::{Contract, Member, Ordering};
+use synod_types::genesis::{Contract, Ordering};
 use synod_types::hostile::Mutator;
 use synod_types::{Address, B256, Bytes, Gas, Height, Transaction, U256, UnixMillis, VerifiedTransaction};
 
@@ -162,9 +162,7 @@ impl Proposer {
     fn new(seed: u64) -> Self {
         let mut genesis = genesis();
         genesis.ordering = Ordering::Pbft;
-        genesis.members = (0..4)
-            .map(|number| Member { name: format!("m{number}"), key: key(100 + number).public() })
-            .collect();
+        genesis.members = four_members(100);
         genesis.fork = ForkName::Osaka;
         genesis.ethereum_transactions = true;
         genesis

@@ -8,12 +8,12 @@ use synod_ledger::call_at_block::Bounds;
 use synod_ledger::execution::lists::{self, Register};
 use synod_ledger::execution::{LeftOut, Proposal};
 use synod_ledger::state::StateRead;
-use synod_ledger::testing::{account, deploying, genesis, key, running, signed, transfer};
+use synod_ledger::testing::{account, deploying, four_members, genesis, key, running, signed, transfer};
 use synod_ledger::{Ledger, MemoryHistory, Options};
 use synod_types::amount::{GWEI, SYN};
 use synod_types::committee::{COMMITTEE_ADDRESS, CommitteeChange, SignedChange};
 use synod_types::ethereum::{Authorization, EthereumKey, EthereumKind, EthereumRequest};
-use synod_types::genesis::{CREATE2_DEPLOYER, Contract, Member, Ordering};
+use synod_types::genesis::{CREATE2_DEPLOYER, Contract, Ordering};
 use synod_types::rules::{Consortium, NodeId, Role, Who};
 use synod_types::{
     Address, B256, Bytes, Epoch, ForkName, Gas, Genesis, Height, Receipt, Transaction, U256, UnixMillis,
@@ -29,20 +29,17 @@ const COUNTER: Address = Address::repeat_byte(0xc0);
 const NEEDS_OSAKA: Address = Address::repeat_byte(0xc1);
 
 fn network(consortium: Consortium) -> Genesis {
-    let member = |number: u64| Member { name: format!("m{number}"), key: key(100 + number).public() };
     let contract = |code: &str| Contract { code: code.parse().unwrap(), ..Contract::default() };
     let contracts = [
         (COUNTER, contract("5f546001015f55")),
         (NEEDS_OSAKA, contract("5f1e")),
         (CREATE2_DEPLOYER, Contract::create2_deployer()),
     ];
-    let members = (0..4).map(member).collect();
-    let contracts = contracts.into();
     Genesis {
         ordering: Ordering::Pbft,
         ethereum_transactions: true,
-        members,
-        contracts,
+        members: four_members(100),
+        contracts: contracts.into(),
         consortium,
         ..genesis()
     }
