@@ -1,9 +1,9 @@
 //! Builds keys, transactions and chains for this crate's tests and benchmarks.
 
 use synod_types::amount::{GWEI, SYN};
-use synod_types::genesis::{Fees, Genesis, Limits, Ordering, ProofOfWork};
+use synod_types::genesis::{Genesis, Member};
 use synod_types::{
-    Address, B256, Block, Bytes, Gas, NativeTransaction, PublicKey, SecretKey, Transaction, U256, UnixMillis,
+    Address, Block, Bytes, Gas, NativeTransaction, PublicKey, SecretKey, Transaction, U256, UnixMillis,
     VerifiedTransaction,
 };
 
@@ -25,26 +25,15 @@ pub fn account(number: u64) -> Address {
 /// Returns the genesis of a test network in which accounts 0 to 9 have 1,000 SYN each, and rewards mature
 /// after 5 blocks.
 pub fn genesis() -> Genesis {
-    let pow = ProofOfWork { settled_depth: 5, ..ProofOfWork::testnet(0x207f_ffff) };
-    Genesis {
-        chain_id: 7,
-        salt: B256::repeat_byte(3),
-        time: UnixMillis(1_700_000_000_000),
-        ordering: Ordering::Pow,
-        ethereum_transactions: false,
-        members: Vec::new(),
-        alloc: (0..10).map(|number| (account(number), U256::from(1_000 * SYN))).collect(),
-        fees: Fees::default(),
-        limits: Limits::default(),
-        pow,
-        testnet: true,
-        fork: Default::default(),
-        unprotected_transactions: false,
-        consortium: Default::default(),
-        payment_names: false,
-        left_out: None,
-        contracts: Default::default(),
-    }
+    let mut genesis = Genesis::for_tests();
+    genesis.alloc = (0..10).map(|number| (account(number), U256::from(1_000 * SYN))).collect();
+    genesis.pow.settled_depth = 5;
+    genesis
+}
+
+/// Returns the members `m0` to `m3`, who have the test [`key`]s from `first_key` on.
+pub fn four_members(first_key: u64) -> Vec<Member> {
+    (0..4).map(|index| Member { name: format!("m{index}"), key: key(first_key + index).public() }).collect()
 }
 
 /// Returns an unsigned transfer with a maximum fee of 10 gwei per gas, including a tip of 1 gwei.

@@ -97,9 +97,9 @@ impl<T: Copy + Send + Sync + 'static> Polled<T> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use crossbeam_channel::bounded;
+    use synod_test_features::async_wait::until;
 
     use super::*;
-    use crate::testing::until;
 
     #[tokio::test]
     async fn an_abandoned_job_counts_against_the_limit_until_it_ends() {

@@ -41,7 +41,3 @@ pub mod snapshots;
 pub mod soak;
 pub mod time;
 pub mod wallet_copy;
-
-/// The longest wait for one event in this crate's tests. A busy or stalled machine must not reach it.
-#[cfg(test)]
-const DEADLINE: std::time::Duration = std::time::Duration::from_secs(120);

@@ -311,10 +311,10 @@ fn apply_new_addresses(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::DEADLINE;
     use crate::folder::Folder;
     use crate::plan::{Options, Plan};
     use synod_node::config::Config;
+    use synod_test_features::wait::until;
     use synod_types::genesis::Ordering;
 
     #[test]
@@ -362,11 +362,7 @@ mod tests {
         assert!(config(0).p2p.peers.iter().any(|peer| peer.contains(&dialled)), "{dialled}");
         drop(others);
         // A process that another test is starting holds copies of the listeners for a moment.
-        let begun = std::time::Instant::now();
-        while from.iter().any(|address| std::net::TcpStream::connect(address).is_ok()) {
-            assert!(begun.elapsed() < DEADLINE, "timed out waiting for free ports");
-            std::thread::sleep(std::time::Duration::from_millis(10));
-        }
+        until("free ports", || from.iter().all(|address| std::net::TcpStream::connect(address).is_err()));
         let again =
             reassign_taken_ports(root.path(), &mut endpoints, &mut network, &stopped).expect("free ports");
         assert!(again.is_empty(), "what is free stays: {again:?}");

@@ -184,8 +184,8 @@ impl Drop for Miner {
 mod tests {
     use core::ops::Range;
     use std::sync::mpsc::{Receiver, TryRecvError, sync_channel};
-    use std::time::{Duration, Instant};
 
+    use synod_test_features::wait::{DEADLINE, until};
     use synod_types::U256;
 
     use super::super::pace::LARGEST_CHUNK;
@@ -193,8 +193,6 @@ mod tests {
     use super::*;
 
     const IMPOSSIBLE: U256 = U256::ZERO;
-    /// The longest wait for one event. A busy or stalled machine must not reach it.
-    const DEADLINE: Duration = Duration::from_secs(120);
 
     /// Starts a miner at normal priority, because at idle priority it gets almost no CPU time beside a busy process.
     fn miner(threads: usize) -> (Miner, Receiver<Report>) {
@@ -236,11 +234,7 @@ mod tests {
     }
 
     fn wait_for_hashes(miner: &Miner, beyond: u64) {
-        let begun = Instant::now();
-        while miner.snapshot().total() <= beyond {
-            assert!(begun.elapsed() < DEADLINE, "timed out waiting for hashes");
-            thread::yield_now();
-        }
+        until("more hashes", || miner.snapshot().total() > beyond);
     }
 
     fn solutions_of(reports: &Receiver<Report>) -> (Vec<(u32, u64, u32)>, Vec<JobId>) {

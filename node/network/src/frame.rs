@@ -213,8 +213,8 @@ pub(super) fn encode_response(status: Status, bytes: &Bytes) -> Vec<u8> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::tests::DEADLINE;
     use libp2p::futures::io::Cursor;
+    use synod_test_features::wait::DEADLINE;
 
     #[tokio::test]
     async fn a_frame_round_trips_and_an_oversized_one_is_rejected_by_its_length_prefix() {

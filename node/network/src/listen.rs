@@ -130,6 +130,8 @@ fn accepts_connections(address: SocketAddr, only_v6: bool) -> bool {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use synod_test_features::async_wait::{until, until_some};
+
     use super::*;
 
     fn answers(ip: impl Into<IpAddr>, port: u16) -> bool {
@@ -181,14 +183,10 @@ mod tests {
     async fn closing_connections_do_not_keep_a_port_taken() {
         let address = crate::ports::unused().unwrap();
         // A process that another test is starting holds copies of closed listeners for a moment.
-        let mut listener = None;
-        crate::tests::until("a free port", || {
-            listener = bind(address).ok();
-            listener.is_some()
-        })
-        .await;
+        let listener = until_some("a free port", async || bind(address).ok()).await;
         let _client = TcpStream::connect(address).unwrap();
-        let _accepted = listener.take().unwrap().accept().unwrap();
-        crate::tests::until("the port to be reusable", || bind(address).is_ok()).await;
+        let _accepted = listener.accept().unwrap();
+        drop(listener);
+        until("the port to be reusable", async || bind(address).is_ok()).await;
     }
 }

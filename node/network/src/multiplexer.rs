@@ -162,10 +162,11 @@ impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for Muxer<C> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::tests::{DEADLINE, socket_pair};
+    use crate::tests::socket_pair;
     use libp2p::futures::AsyncReadExt;
     use libp2p::tcp::tokio::TcpStream as Socket;
     use std::future::poll_fn;
+    use synod_test_features::wait::DEADLINE;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt};
     use tokio::net::TcpStream;
 

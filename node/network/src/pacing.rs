@@ -108,9 +108,9 @@ impl Pacer {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use libp2p::futures::FutureExt;
+    use synod_test_features::wait::DEADLINE;
 
     use super::*;
-    use crate::tests::DEADLINE;
 
     #[tokio::test]
     async fn p2p_5_downloads_leave_a_slot_for_queries() {

@@ -107,9 +107,10 @@ impl AsyncWrite for WatchedSocket {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::tests::{DEADLINE, socket_pair};
+    use crate::tests::socket_pair;
     use libp2p::futures::{AsyncReadExt, AsyncWriteExt};
     use std::future::poll_fn;
+    use synod_test_features::wait::DEADLINE;
     use tokio::io::AsyncWriteExt as _;
     use tokio::time::timeout;
 

@@ -163,8 +163,8 @@ pub(super) async fn run_unless_contended<T>(
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::tests::DEADLINE;
     use std::future::pending;
+    use synod_test_features::wait::DEADLINE;
 
     #[tokio::test]
     async fn a_message_may_be_late_only_while_a_long_download_runs() {

@@ -340,6 +340,7 @@ mod tests {
 
     use serde::{Deserialize, Serialize};
     use synod_consensus_core::{Context, Frame, FrameNumber, Peer, Verified};
+    use synod_test_features::wait::DEADLINE;
     use synod_types::{BlockHash, Height, Position, UnixMillis};
 
     use super::*;
@@ -451,8 +452,7 @@ mod tests {
         };
         let thread = thread.spawn().unwrap();
         inputs.answers.send(Input::Wake).unwrap();
-        let story: Vec<_> =
-            (0..3).map(|_| recorded.recv_timeout(crate::testing::DEADLINE).unwrap()).collect();
+        let story: Vec<_> = (0..3).map(|_| recorded.recv_timeout(DEADLINE).unwrap()).collect();
         assert_eq!(story, ["a hint", "a sync", "a vote"]);
         stop.request();
         thread.join().unwrap();

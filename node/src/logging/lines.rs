@@ -120,10 +120,10 @@ impl<'a> MakeWriter<'a> for Lines {
 mod tests {
     use std::sync::Mutex;
 
+    use synod_test_features::wait::DEADLINE;
     use tracing_subscriber::fmt::Subscriber;
 
     use super::*;
-    use crate::testing::DEADLINE;
 
     /// A mock disk that a test can switch between full and writable.
     #[derive(Clone, Default)]

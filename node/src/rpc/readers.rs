@@ -103,9 +103,10 @@ impl OwnedSeat {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use synod_api::types::ErrorCode;
+    use synod_test_features::async_wait::until;
+    use synod_test_features::wait::DEADLINE;
 
     use super::*;
-    use crate::testing::{DEADLINE, until};
     use std::sync::Arc;
     use std::sync::mpsc::sync_channel;
 

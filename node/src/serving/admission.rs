@@ -138,12 +138,12 @@ impl Waiting {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use synod_test_features::wait::DEADLINE;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
     use crate::serving::proxies::TrustedProxies;
     use crate::serving::slots::ConnectionLimits;
-    use crate::testing::DEADLINE;
 
     fn admission(total: usize, per_client: usize) -> Admission {
         let listener = Listener::open("a test", ([127, 0, 0, 1], 0).into()).unwrap();

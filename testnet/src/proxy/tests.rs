@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use synod_node::test_network::faults::Switches;
+use synod_test_features::async_wait::with_deadline;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::Instant;
@@ -13,14 +14,7 @@ use tokio::time::Instant;
 use super::forward::Rng;
 use super::table::{NodeState, Table};
 use super::*;
-use crate::DEADLINE;
 use crate::plan::Link;
-
-async fn with_deadline<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(DEADLINE, future)
-        .await
-        .expect("the proxy forwards the data or closes the connection")
-}
 
 async fn echo_server() -> SocketAddr {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
@@ -63,7 +57,7 @@ const BOTH: [(usize, usize); 2] = [(0, 1), (1, 0)];
 async fn round_trip(stream: &mut TcpStream, text: &[u8]) -> std::io::Result<Vec<u8>> {
     stream.write_all(text).await?;
     let mut answer = vec![0; text.len()];
-    with_deadline(stream.read_exact(&mut answer)).await?;
+    with_deadline("the echo", stream.read_exact(&mut answer)).await?;
     Ok(answer)
 }
 
@@ -101,7 +95,8 @@ async fn a_held_direction_delays_all_data_until_healed_and_loses_none() {
     send_order(control, Order::Begin(ending)).await;
     send_order(control, Order::Heal { names: vec!["cut".to_owned()] }).await;
     assert_eq!(round_trip(&mut stream, b"two").await.unwrap(), b"two", "the fault ended by itself");
-    assert_eq!(with_deadline(late.read(&mut [0])).await.unwrap_or(0), 0, "it has to dial again");
+    let read = with_deadline("the end of the connection", late.read(&mut [0])).await;
+    assert_eq!(read.unwrap_or(0), 0, "it has to dial again");
     assert_eq!(send_order(control, Order::Show).await.faults, []);
 }
 
@@ -123,8 +118,8 @@ async fn a_bandwidth_limit_slows_the_transfer() {
     let sent = vec![7; 50_000];
     let (mut reader, mut writer) = stream.split();
     let mut answer = vec![0; sent.len()];
-    let (written, read) =
-        tokio::join!(with_deadline(writer.write_all(&sent)), with_deadline(reader.read_exact(&mut answer)));
+    let echo = async { tokio::join!(writer.write_all(&sent), reader.read_exact(&mut answer)) };
+    let (written, read) = with_deadline("the echo", echo).await;
     written.and(read.map(drop)).unwrap();
     assert_eq!(answer, sent);
     // 100,000 bytes a second: half a second, less the last pieces that need not be waited for.
@@ -137,7 +132,7 @@ async fn malformed_input_on_the_control_port_is_ignored() {
     let mut stream = TcpStream::connect(control).await.unwrap();
     stream.write_all(b"{]\n").await.unwrap();
     let mut answer = Vec::new();
-    with_deadline(stream.read_to_end(&mut answer)).await.unwrap();
+    with_deadline("the end of the connection", stream.read_to_end(&mut answer)).await.unwrap();
     assert_eq!(answer, b"");
     assert_eq!(send_order(control, Order::Ping).await.rules, []);
 }

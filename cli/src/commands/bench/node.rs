@@ -22,7 +22,7 @@ use synod_miner::{Kernel, NONCES, Puzzle, measure};
 use synod_network::ports::unused;
 use synod_node::config::{Config, MiningConfig, P2pConfig, RpcConfig, StorageConfig, SyncConfig, WebConfig};
 use synod_node::driver::Node as RunningNode;
-use synod_types::genesis::{Fees, Genesis, Limits, Ordering, ProofOfWork};
+use synod_types::genesis::{Genesis, ProofOfWork};
 use synod_types::{Address, B256, U256, UnixMillis};
 
 use super::{Figures, Micros, Scratch};
@@ -300,20 +300,9 @@ fn genesis(pow: ProofOfWork) -> Genesis {
         chain_id: 1_337,
         salt: B256::repeat_byte(1),
         time: UnixMillis(u64::try_from(now.as_millis()).unwrap_or(u64::MAX)),
-        ordering: Ordering::Pow,
-        ethereum_transactions: false,
-        members: Vec::new(),
-        alloc: Default::default(),
-        fees: Fees::default(),
-        limits: Limits::default(),
         pow,
-        testnet: true,
-        fork: Default::default(),
-        unprotected_transactions: false,
-        consortium: Default::default(),
         payment_names: true,
-        left_out: None,
-        contracts: Default::default(),
+        ..Genesis::for_tests()
     }
 }
 

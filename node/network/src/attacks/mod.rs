@@ -19,7 +19,7 @@ use super::frame::Hello;
 use super::gossip::gossip as honest_gossip;
 use super::kind::{Subject, Topic, wire_name};
 use super::streams::{Names, Opening, StreamEvent, Streams};
-use super::tests::{DEADLINE, GENESIS, configuration, greet, start_for_test, with_short_clocks};
+use super::tests::{GENESIS, configuration, greet, start_for_test, with_short_clocks};
 use super::throttle::Gossip;
 use super::{Network, NetworkConfig, NetworkEvent, NetworkEvents, NetworkKey, PeerAddress, PeerName};
 use alloy_primitives::Bytes;
@@ -31,6 +31,7 @@ use prometheus_client::registry::Registry;
 use std::net::SocketAddr;
 use std::time::Duration;
 use synod_hostile::Memory;
+use synod_test_features::wait::DEADLINE;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 

@@ -340,6 +340,8 @@ async fn resolve(own: &[String], from: SocketAddr, lookup: &Lookup, time_limit: 
 
 #[cfg(test)]
 mod tests {
+    use synod_test_features::wait::DEADLINE;
+
     use super::*;
 
     #[tokio::test]
@@ -350,7 +352,7 @@ mod tests {
         assert_eq!(own, ["/dns/paris.example/tcp/1", "0.0.0.0:3"]);
         let found = ["10.0.0.5:1", "127.0.0.1:1", "169.254.1.1:1", "192.0.2.1:1"].map(socket);
         let lookup = Lookup::with(move |_, _| async move { Ok(found.to_vec()) });
-        let taken = resolve(&own, socket("203.0.113.5:9"), &lookup, crate::tests::DEADLINE).await;
+        let taken = resolve(&own, socket("203.0.113.5:9"), &lookup, DEADLINE).await;
         assert_eq!(taken.own, ["192.0.2.1:1", "203.0.113.5:3"].map(socket));
     }
 }

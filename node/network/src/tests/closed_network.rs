@@ -31,7 +31,7 @@ async fn node(seed: u8, epoch: u64, list: Option<Allowlist>, dials: &[&Node]) ->
 impl Node {
     /// A refusal is no event, because the peer never was connected.
     async fn wait_until_refused(&self) {
-        let is_refused = || self.network.links().iter().any(|link| link.health.has_refused);
+        let is_refused = async || self.network.links().iter().any(|link| link.health.has_refused);
         until("a refusal", is_refused).await;
         assert!(self.network.peers().is_empty());
     }

@@ -140,7 +140,7 @@ async fn p2p_5_a_full_shared_pool_costs_nobody_a_penalty_and_no_member_a_slot() 
         endpoints: Vec::new(),
         is_near: true,
     }]);
-    until("the member is trusted", || server.network.peers()[0].trusted).await;
+    until("the member is trusted", async || server.network.peers()[0].trusted).await;
     let response = client.start_query(&server, b"height");
     server.request().await.1.send(Bytes::from_static(b"here"));
     assert_eq!(response.await.unwrap().unwrap(), Bytes::from_static(b"here"));
@@ -155,7 +155,7 @@ async fn p2p_5_a_member_that_exceeds_its_limits_is_turned_away_without_a_penalty
         endpoints: Vec::new(),
         is_near: true,
     }]);
-    until("the member is trusted", || server.network.peers()[0].trusted).await;
+    until("the member is trusted", async || server.network.peers()[0].trusted).await;
     assert_eq!(client.start_query(&server, b"height").await.unwrap(), Err(RequestError::Busy));
     assert!(!has_penalised(&registry));
 }

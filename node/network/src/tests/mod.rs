@@ -23,13 +23,13 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::mpsc as plain;
 use std::time::{Duration, Instant};
+use synod_test_features::async_wait::until;
+use synod_test_features::wait::DEADLINE;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// The longest wait for one event in this crate's tests. A busy or stalled machine must not reach it.
-pub(crate) const DEADLINE: Duration = Duration::from_secs(120);
 pub(crate) const GENESIS: B256 = B256::repeat_byte(0xaa);
 
 struct Node {
@@ -93,15 +93,6 @@ async fn launch(config: NetworkConfig) -> Node {
 async fn launch_with_keep_alive_timeout(seed: u8, peers: Vec<PeerAddress>) -> Node {
     let (network, events) = start(with_short_clocks(seed, peers), &mut Registry::default()).await.unwrap();
     Node { network, events }
-}
-
-/// Waits until a condition that no event announces holds.
-pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !holds() {
-        assert!(begun.elapsed() < DEADLINE, "timed out waiting for {what}");
-        tokio::time::sleep(Duration::from_millis(2)).await;
-    }
 }
 
 impl Node {
@@ -342,7 +333,7 @@ async fn gen_6_nodes_of_different_chains_disconnect_and_log_the_reason() {
         config.genesis.0[last] ^= 1;
         let stranger = launch(config).await;
         let names_the_reason = |line: String| line.contains("dropping peer") && line.contains("genesis");
-        until("a line that says why", || log.try_iter().any(names_the_reason)).await;
+        until("a line that says why", async || log.try_iter().any(names_the_reason)).await;
         assert!(stranger.network.peers().is_empty());
         assert!(first.network.peers().is_empty());
         stranger.network.shutdown().await;
@@ -467,7 +458,7 @@ async fn simultaneous_dials_lose_no_gossip_subscription_and_cause_no_disconnecti
             wires.push(wire);
         }
         // Both are being dialled, and neither knows.
-        until("both dials", || wires.iter().all(|wire| wire.receiver_count() >= 2)).await;
+        until("both dials", async || wires.iter().all(|wire| wire.receiver_count() >= 2)).await;
         for wire in &wires {
             wire.send_replace(Wire::Open);
         }
@@ -607,7 +598,7 @@ async fn p2p_3_configured_peers_on_one_address_lose_no_points() {
     node.connected_to(crowd.len()).await;
     // One peer's demerit shows when the scores have been computed again.
     node.network.demote(crowd[0].network.name(), Demerit::Invalid);
-    until("new scores", || node.network.peers().iter().any(|peer| peer.standing < 0.0)).await;
+    until("new scores", async || node.network.peers().iter().any(|peer| peer.standing < 0.0)).await;
     let peers = node.network.peers();
     assert!(peers.iter().all(|peer| peer.score >= peer.standing), "{peers:?}");
 }

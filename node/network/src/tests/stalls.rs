@@ -17,7 +17,7 @@ async fn launch_stalled() -> (Node, Arc<AtomicBool>) {
 /// Starts a peer of `stalled`, and waits until the notice has arrived.
 async fn launch_witness(stalled: &Node) -> Node {
     let witness = launch(configuration(2, stalled.network.addresses())).await;
-    until("the notice", || witness.network.is_stalled(stalled.network.name())).await;
+    until("the notice", async || witness.network.is_stalled(stalled.network.name())).await;
     witness
 }
 
@@ -27,7 +27,7 @@ async fn every_change_of_stall_status_reaches_a_peer_and_applies_only_to_its_sen
     let witness = launch_witness(&node).await;
     for is_stalled in [false, true, false] {
         switch.store(is_stalled, Ordering::Relaxed);
-        until("the change", || witness.network.is_stalled(node.network.name()) == is_stalled).await;
+        until("the change", async || witness.network.is_stalled(node.network.name()) == is_stalled).await;
         assert!(witness.network.is_connected(node.network.name()));
         assert!(!witness.network.is_stalled(witness.network.name()));
         assert!(!node.network.is_stalled(witness.network.name()));
@@ -40,7 +40,7 @@ async fn a_notice_is_repeated_on_a_new_connection_and_ends_with_it() {
     launch_witness(&node).await.network.shutdown().await;
     let restarted = launch_witness(&node).await;
     node.network.shutdown().await;
-    until("the end of the notice", || !restarted.network.is_stalled(node.network.name())).await;
+    until("the end of the notice", async || !restarted.network.is_stalled(node.network.name())).await;
 }
 
 #[tokio::test]

@@ -269,7 +269,7 @@ mod tests {
     use synod_ledger::{Ledger, LoggedHistory, Options, testing};
     use synod_log::blocks::BlockLog;
     use synod_log::{LogOptions, Salt};
-    use synod_types::genesis::{Member, Ordering};
+    use synod_types::genesis::Ordering;
     use synod_types::{Address, Genesis};
 
     use super::*;
@@ -277,9 +277,8 @@ mod tests {
     type Blocks = SharedBlocks<NodeDisk>;
 
     fn open_ledger(folder: &tempfile::TempDir) -> (Ledger<Blocks>, Blocks) {
-        let member = |number| Member { name: format!("m{number}"), key: testing::key(number).public() };
         let genesis =
-            Genesis { ordering: Ordering::Pbft, members: (0..4).map(member).collect(), ..testing::genesis() };
+            Genesis { ordering: Ordering::Pbft, members: testing::four_members(0), ..testing::genesis() };
         let options =
             LogOptions { segment_bytes: 1 << 20, step_bytes: 4_096, ..LogOptions::blocks(Salt([1; 16])) };
         let log = BlockLog::create(NodeDisk::open(folder.path(), false).unwrap(), options).unwrap();

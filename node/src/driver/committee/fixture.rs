@@ -51,19 +51,7 @@ pub(crate) fn genesis() -> Genesis {
         salt: B256::ZERO,
         time: UnixMillis(0),
         ordering: synod_types::genesis::Ordering::Pbft,
-        ethereum_transactions: false,
-        members: Vec::new(),
-        alloc: BTreeMap::new(),
-        fees: synod_types::genesis::Fees::default(),
-        limits: synod_types::genesis::Limits::default(),
-        pow: synod_types::genesis::ProofOfWork::testnet(0x207f_ffff),
-        testnet: true,
-        fork: Default::default(),
-        unprotected_transactions: false,
-        consortium: Default::default(),
-        payment_names: false,
-        left_out: None,
-        contracts: Default::default(),
+        ..Genesis::for_tests()
     }
 }
 

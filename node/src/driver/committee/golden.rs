@@ -15,7 +15,7 @@ use synod_ledger::{Ledger, MemoryHistory, Options, testing};
 use synod_log::disk::SimDisk;
 use synod_network::{KeyProof, PeerName};
 use synod_pool::fixture::{Terms, verified};
-use synod_types::genesis::{Contract, Member};
+use synod_types::genesis::Contract;
 use synod_types::rules::NodeId;
 use synod_types::{Address, B256, Block, BlockHash, Bytes, Epoch, Genesis, Height, U256, UnixMillis, codec};
 
@@ -91,11 +91,10 @@ fn add_sync_messages(samples: &mut Samples) {
 
 /// Adds the snapshot of a state with an account, a contract's code and a storage slot.
 fn add_snapshot(samples: &mut Samples) {
-    let member = |number| Member { name: format!("m{number}"), key: testing::key(number).public() };
     let storage = [(B256::with_last_byte(1), B256::with_last_byte(2))].into();
     let contract = Contract { nonce: 1, code: Bytes::from_static(&[0x5f, 0x54]), storage };
     let genesis = Genesis {
-        members: (0..4).map(member).collect(),
+        members: testing::four_members(0),
         alloc: [(Address::repeat_byte(0xa1), U256::from(7))].into(),
         contracts: [(Address::repeat_byte(0xc0), contract)].into(),
         ..fixture::genesis()

@@ -140,6 +140,7 @@ fn batch_and_send(
 #[allow(clippy::unwrap_used)]
 mod tests {
     use crossbeam_channel::bounded;
+    use synod_test_features::wait::DEADLINE;
 
     use super::*;
 
@@ -154,7 +155,7 @@ mod tests {
         let id = synod_types::TransactionId(synod_types::B256::ZERO);
         let quarter = || submit.send(vec![(id, Bytes::from(vec![0; BATCH_BYTES / 4]))]).unwrap();
         quarter();
-        assert_eq!(sent.recv_timeout(crate::testing::DEADLINE), Ok(1));
+        assert_eq!(sent.recv_timeout(DEADLINE), Ok(1));
         (0..5).for_each(|_| quarter());
         drop(submit);
         assert_eq!(sent.iter().collect::<Vec<_>>(), [3, 2]);

@@ -9,13 +9,13 @@ use synod_ledger::testing::{account, genesis, key, unsigned};
 use synod_ledger::{Ledger, Options};
 use synod_network::{NetworkConfig, NetworkEvents, NetworkKey};
 use synod_pool::PoolLimits;
+use synod_test_features::async_wait::with_deadline;
 use synod_types::Genesis;
 
 use super::super::IntakeParts;
 use super::*;
 use crate::driver::clock::Clock;
 use crate::driver::ordering::queues;
-use crate::testing::with_deadline;
 
 /// Starts transaction admission with four verification threads, on a node that has no peers.
 async fn start_intake(genesis: &Genesis, log: PoolLog, stop: &StopHandle) -> (Intake, NetworkEvents) {

@@ -207,6 +207,8 @@ fn submit_solution(current: &CurrentJob, solution: &Solution, ordering: &Sender<
 
 #[cfg(test)]
 mod tests {
+    use synod_test_features::wait::DEADLINE;
+
     use super::*;
     use crate::testing::unmined_block;
 
@@ -225,7 +227,7 @@ mod tests {
         let (ordering, inbox) = crossbeam_channel::bounded(4);
         let miner = OwnMiner::start(1, MiningPriority::Normal, 5, ordering).expect("a thread");
         miner.start_mining(unmined_block());
-        let Ok(Input::Done(Outcome::Solved(body))) = inbox.recv_timeout(crate::testing::DEADLINE) else {
+        let Ok(Input::Done(Outcome::Solved(body))) = inbox.recv_timeout(DEADLINE) else {
             panic!("a solution is due")
         };
         let target = Target::from_compact(0x207f_ffff).expect("the easiest target");

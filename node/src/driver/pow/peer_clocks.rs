@@ -140,6 +140,8 @@ impl PeerClocks {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use synod_test_features::async_wait::until;
+
     use super::*;
 
     const DAY_MS: u64 = 86_400_000;
@@ -165,7 +167,7 @@ mod tests {
         assert_eq!(assess(&open()), PeersOnClock::Unknown);
         report(&clocks, 3, DAY_MS).await;
         assert_eq!(assess(&clocks), PeersOnClock::Behind);
-        crate::testing::until("the stored time", async || {
+        until("the stored time", async || {
             report(&clocks, 3, DAY_MS).await;
             assess(&open()) == PeersOnClock::BehindEarlierPeers
         })

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use serde_json::json;
 use synod_api::types::ErrorCode;
+use synod_test_features::async_wait::{until, with_deadline};
 
 use super::client::{Http, Socket, refusal, request};
 use super::mock::Mock;
 use super::{serve, serve_limited, serve_with};
 use crate::rpc::limits::Rate;
-use crate::testing::{until, with_deadline};
 
 fn scale() -> usize {
     std::env::var("SYNOD_ABUSE_SCALE").ok().and_then(|text| text.parse().ok()).unwrap_or(1)
@@ -65,7 +65,8 @@ async fn rpc_1_draining_rejected_bodies_is_limited_in_bytes_time_and_connections
     let (_server, _, address) = serve_limited(|limits| limits.drain_timeout = Duration::MAX).await;
     let mut http = Http::connect(address).await;
     http.send(head.as_bytes()).await.unwrap();
-    until("the server to close the connection", async || http.send(&chunk).await.is_err()).await;
+    let endless_body = async { while http.send(&chunk).await.is_ok() {} };
+    with_deadline("the server to close the connection", endless_body).await;
     // The limit of time: a refused client that sends nothing more is disconnected, too.
     let (server, _, address) = serve_limited(|limits| {
         limits.body_bytes = 1000;

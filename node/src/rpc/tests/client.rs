@@ -5,10 +5,9 @@ use std::net::{IpAddr, SocketAddr};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use synod_api::types::Refusal;
+use synod_test_features::async_wait::with_deadline;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpSocket, TcpStream};
-
-use crate::testing::with_deadline;
 
 /// An HTTP connection.
 pub(super) struct Http {

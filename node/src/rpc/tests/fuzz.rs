@@ -17,8 +17,8 @@ use synod_types::hostile::Mutator;
 use super::client::{Http, Socket, assert_is_json, request};
 use super::serve_limited;
 use crate::rpc::limits::Rate;
-use crate::testing::DEADLINE;
 use synod_hostile::victim_process::{self, VictimProcess};
+use synod_test_features::wait::DEADLINE;
 
 const ATTACKERS: u64 = 4;
 /// Calls that are written before the first answer is read.

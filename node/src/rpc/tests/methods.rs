@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use synod_api::types::*;
 use synod_pool::fixture::{Terms, signed};
+use synod_test_features::async_wait::until;
 use synod_types::address::format_address;
 use synod_types::{Address, B256, TransactionId};
 
@@ -10,7 +11,6 @@ use super::client::{Http, Socket, refusal};
 use super::mock::Mock;
 use super::{serve, serve_limited, serve_with};
 use crate::rpc::{Parameter, methods};
-use crate::testing::until;
 
 const WHO: &str = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed";
 

@@ -20,8 +20,8 @@ use std::sync::Arc;
 
 use super::limits::{RpcConfig, RpcLimits};
 use super::server::RpcServer;
-use crate::testing::DEADLINE;
 use mock::Mock;
+use synod_test_features::wait::DEADLINE;
 
 /// A server over a mock backend. Its timeouts for slow clients never expire in a test, unless `change` shortens them.
 async fn serve_with(mock: Mock, change: impl FnOnce(&mut RpcConfig)) -> (RpcServer, Arc<Mock>, SocketAddr) {

@@ -3,12 +3,12 @@
 
 use serde_json::json;
 use synod_api::types::ErrorCode;
+use synod_test_features::async_wait::until;
 use synod_types::Address;
 
 use super::client::{Http, Socket, refusal, request};
 use super::mock::Mock;
 use super::{serve_limited, serve_with};
-use crate::testing::until;
 
 #[tokio::test]
 async fn small_responses_need_no_shared_capacity() {

@@ -9,6 +9,8 @@ use alloy_primitives::hex::encode_prefixed;
 use serde_json::{Value, json};
 use synod_api::types::{ErrorCode, Refusal};
 use synod_pool::fixture::CHAIN;
+use synod_test_features::async_wait::until;
+use synod_test_features::wait::DEADLINE;
 use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest, EthereumTransaction};
 use synod_types::{Address, Gas, Transaction, U256};
 
@@ -18,7 +20,6 @@ use super::{serve, serve_limited};
 use crate::rpc::large_messages::LARGE_BYTES;
 use crate::rpc::submissions::{Preparation, RecoveryPool};
 use crate::serving::client::Client;
-use crate::testing::{DEADLINE, until};
 
 fn signed(nonce: u64, data_bytes: usize) -> EthereumTransaction {
     let request = EthereumRequest {

@@ -2,13 +2,13 @@
 
 use serde_json::{Value, json};
 use synod_api::types::{ErrorCode, Event, EventKind};
+use synod_test_features::async_wait::until;
 use synod_types::address::format_address;
 use synod_types::{Address, BlockHash};
 
 use super::client::{Http, Socket, refusal};
 use super::mock::{Mock, outcome};
 use super::{serve, serve_limited, serve_with};
-use crate::testing::until;
 
 async fn subscribe(socket: &mut Socket, params: Value) -> Value {
     let response = socket.call("synod_subscribe", params).await;

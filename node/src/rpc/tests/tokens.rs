@@ -6,6 +6,7 @@ use std::sync::Arc;
 use hyper::header::{AUTHORIZATION, HeaderMap};
 use serde_json::json;
 use synod_api::types::ErrorCode;
+use synod_test_features::wait::DEADLINE;
 
 use super::client::{Http, Reply, Socket, refusal, request};
 use super::mock::Mock;
@@ -133,7 +134,7 @@ async fn a_burst_beyond_all_connection_limits_is_answered_in_full() {
     let mut node = Guarded::new(|config| {
         config.limits.connections = 8;
         config.limits.connections_of_one = 2;
-        config.limits.queue_timeout = crate::testing::DEADLINE;
+        config.limits.queue_timeout = DEADLINE;
     })
     .await;
     let address = node.address;
@@ -194,7 +195,7 @@ async fn a_deleted_default_file_reopens_no_server_of_the_same_process() {
 
     let file = folder.path().join("tokens.txt");
     std::fs::write(&file, "").unwrap();
-    tokio::time::timeout(crate::testing::DEADLINE, pass.wait_until_revoked()).await.unwrap();
+    tokio::time::timeout(DEADLINE, pass.wait_until_revoked()).await.unwrap();
     std::fs::remove_file(&file).unwrap();
     assert!(admit(tokens).await.is_none());
     assert!(

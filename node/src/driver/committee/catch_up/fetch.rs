@@ -587,6 +587,8 @@ fn decode_blocks(answer: &[u8]) -> Option<Vec<Block>> {
 
 #[cfg(test)]
 mod tests {
+    use synod_test_features::wait::DEADLINE;
+
     use super::*;
     use crate::driver::committee::fixture::chain;
 
@@ -608,7 +610,7 @@ mod tests {
         arrival.ready();
         stop.request();
         drop(queue);
-        assert!(matches!(ended.recv_timeout(crate::testing::DEADLINE), Ok(Err(BlockFetchError::Stopping))));
+        assert!(matches!(ended.recv_timeout(DEADLINE), Ok(Err(BlockFetchError::Stopping))));
     }
 
     #[test]
