@@ -13,7 +13,7 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::read;
-use synod_sim::scene::{self, PUZZLES, Refusal, SCENES, Story};
+use synod_sim::scene::{self, PUZZLES, SCENES, ScriptError, Story};
 
 pub(super) use self::pictures::Pictures;
 use super::{mutant_names, violation_failure, with_mutant};
@@ -65,16 +65,16 @@ impl Show {
         }
         self.pictures.refuse_overwriting_script(Path::new(name))?;
         let file_name = Path::new(name).file_name().map_or(name.into(), |name| name.to_string_lossy());
-        let (story, refusal) =
+        let (story, error) =
             with_mutant(self.mutant.as_deref(), || scene::play(&file_name, &script, self.pictures.all));
         warn_about_expectations(name, &story, context);
-        if let Some(refusal) = refusal {
+        if let Some(error) = error {
             // Print the steps before the failing line, so that the script's author sees the state at that
             // point.
             if !context.output.is_json() && !story.acts.is_empty() {
                 context.output.result(&StoryText { story: &story, is_whole: false });
             }
-            return Err(script_failure(name, &refusal));
+            return Err(script_failure(name, &error));
         }
         self.pictures.draw(std::slice::from_ref(&story), context)?;
         context.output.result(&StoryText { story: &story, is_whole: true });
@@ -93,7 +93,7 @@ impl Show {
         if self.pictures.html.is_some() {
             let play = |scene: &scene::Scene| match scene::play(scene.name, scene.script, self.pictures.all) {
                 (story, None) => Ok(Story { subject: Some(scene.subject), ..story }),
-                (_, Some(refusal)) => Err(script_failure(scene.name, &refusal)),
+                (_, Some(error)) => Err(script_failure(scene.name, &error)),
             };
             self.pictures.draw(&SCENES.iter().map(play).collect::<Outcome<Vec<_>>>()?, context)?;
         }
@@ -130,11 +130,11 @@ pub(super) fn normalise_script(text: &str) -> String {
     text.replace("\r\n", "\n").split(['\n', '\r']).map(read::plain).collect::<Vec<_>>().join("\n")
 }
 
-pub(super) fn script_failure(name: &str, refusal: &Refusal) -> Failure {
-    let reason: String = refusal.reason.chars().take(3 * WIDTH).collect();
-    let failure = Failure::usage(codes::SCENE, format!("{name}, line {}: {reason}", refusal.line))
-        .details(serde_json::json!({"line": refusal.line, "possible": refusal.possible}));
-    with_possible_moves(failure, refusal)
+pub(super) fn script_failure(name: &str, error: &ScriptError) -> Failure {
+    let reason: String = error.reason.chars().take(3 * WIDTH).collect();
+    let failure = Failure::usage(codes::SCENE, format!("{name}, line {}: {reason}", error.line))
+        .details(serde_json::json!({"line": error.line, "possible": error.possible}));
+    with_possible_moves(failure, error)
 }
 
 /// Warns about the `expect` lines that test nothing.
@@ -146,8 +146,8 @@ pub(super) fn warn_about_expectations(name: &str, story: &Story, context: &Conte
 }
 
 /// Adds a hint that lists the moves which could replace a rejected line.
-pub(super) fn with_possible_moves(failure: Failure, refusal: &Refusal) -> Failure {
-    match refusal.possible.join("\n  ").as_str() {
+pub(super) fn with_possible_moves(failure: Failure, error: &ScriptError) -> Failure {
+    match error.possible.join("\n  ").as_str() {
         "" => failure.hint("nothing more can happen here"),
         possible => failure.hint(format!("this could happen instead:\n  {possible}")),
     }

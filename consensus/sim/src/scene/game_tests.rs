@@ -79,10 +79,10 @@ fn check_vocabulary(script: &str) {
         expectations.insert(format!("\nexpect any decided {}", list(decided)));
     }
     let script = script.to_owned() + &String::from_iter(expectations);
-    let (mut story, refusal) = play("", &script, false);
+    let (mut story, error) = play("", &script, false);
     // Seven members can shorten a list of signers, so a condition may not name the later ones even in a short list.
     story.warnings.retain(|warning| !warning.contains("is shortened"));
-    assert_eq!((story.warnings, refusal), (Vec::new(), None), "in\n{script}");
+    assert_eq!((story.warnings, error), (Vec::new(), None), "in\n{script}");
 }
 
 fn check_vocabulary_in_games(seeds: std::ops::Range<u64>, length: usize) {
@@ -327,8 +327,8 @@ fn a_rejected_line_leaves_no_trace() {
 
 #[test]
 fn the_work_of_a_game_is_limited() {
-    let refusal = position("", &"protocol cas\n".repeat(100)).refusal.unwrap();
-    assert!(refusal.reason.contains("too long"), "{refusal}");
+    let error = position("", &"protocol cas\n".repeat(100)).refusal.unwrap();
+    assert!(error.reason.contains("too long"), "{error}");
 }
 
 /// `cli/tests/it/sim/play.rs` checks the same for a network's first committee.

@@ -6,7 +6,7 @@ use super::moves::Move;
 use super::offers::{OfferedMove, suggestions};
 use super::position::{GamePosition, Verdict};
 use super::referee::Referee;
-use super::script::{Line, Refusal};
+use super::script::{Line, ScriptError};
 use super::stage::Stage;
 use super::story::{Act, Log, Step, Story};
 use super::vocabulary::Vocabulary;
@@ -45,25 +45,25 @@ pub(super) struct Interpreter {
 
 /// Executes lines on the interpreter that `start` returns. If a line is rejected, the returned interpreter is in
 /// its state before that line.
-pub(super) fn replay(start: &dyn Fn() -> Interpreter, lines: &[Line]) -> (Interpreter, Option<Refusal>) {
+pub(super) fn replay(start: &dyn Fn() -> Interpreter, lines: &[Line]) -> (Interpreter, Option<ScriptError>) {
     let mut interpreter = start();
     for (index, line) in lines.iter().enumerate() {
         if let Err(reason) = interpreter.execute(line) {
             // The line may have been carried out in part, and replicas cannot be rolled back.
             let (mut before, _) = replay(start, &lines[..index]);
             let possible = before.suggestions(&line.verb);
-            return (before, Some(Refusal { line: line.number, reason, possible }));
+            return (before, Some(ScriptError { line: line.number, reason, possible }));
         }
     }
     if interpreter.stage.is_some() {
         return (interpreter, None);
     }
-    let refusal = Refusal {
+    let error = ScriptError {
         line: lines.last().map_or(1, |line| line.number),
         reason: "the scene names no protocol".to_owned(),
         possible: interpreter.suggestions("protocol"),
     };
-    (interpreter, Some(refusal))
+    (interpreter, Some(error))
 }
 
 impl Interpreter {
@@ -247,11 +247,11 @@ impl Interpreter {
         self.story
     }
 
-    pub(super) fn into_position(mut self, refusal: Option<Refusal>) -> GamePosition {
+    pub(super) fn into_position(mut self, error: Option<ScriptError>) -> GamePosition {
         let moves = self.moves().iter().map(OfferedMove::new).collect();
         let mut verdict = Verdict { disagreement: self.history.has_disagreement(), ..Verdict::default() };
         if let Some(referee) = &self.referee {
-            verdict.solved = referee.is_won() && refusal.is_none();
+            verdict.solved = referee.is_won() && error.is_none();
             verdict.goals = referee.goals.iter().map(|(_, status)| status.clone()).collect();
             verdict.budget.clone_from(&referee.budget.allowances);
         }
@@ -269,7 +269,7 @@ impl Interpreter {
             moves,
             verdict,
             reversed_payments: self.history.reversed_payments(),
-            refusal,
+            refusal: error,
             story: self.into_story(),
         }
     }

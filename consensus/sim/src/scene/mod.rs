@@ -60,7 +60,7 @@ pub use self::offers::OfferedMove;
 pub use self::position::{GamePosition, GoalStatus, ReversedPayment, Verdict};
 pub use self::protocols::protocol_names;
 pub use self::puzzle::Puzzle;
-pub use self::script::Refusal;
+pub use self::script::ScriptError;
 pub use self::story::{Act, Event, Kind, Paragraph, State, Step, Story};
 
 use self::interpreter::{Interpreter, replay};
@@ -122,14 +122,14 @@ impl Scene {
 
 /// Runs a script, and returns the record of what happened. If `all` is true, the record includes housekeeping
 /// messages such as heartbeats. If a line is rejected, the record ends before that line.
-pub fn play(name: &str, script: &str, all: bool) -> (Story, Option<Refusal>) {
-    let (interpreter, refusal) = replay(&|| Interpreter::new(name, Log::new(all)), &script::lines(script));
-    (interpreter.into_story(), refusal)
+pub fn play(name: &str, script: &str, all: bool) -> (Story, Option<ScriptError>) {
+    let (interpreter, error) = replay(&|| Interpreter::new(name, Log::new(all)), &script::lines(script));
+    (interpreter.into_story(), error)
 }
 
 /// Runs a script, and returns the members' states, the waiting messages, all possible moves and a verdict. The
 /// result depends only on the arguments, and the work is limited for interactive use.
 pub fn position(name: &str, script: &str) -> GamePosition {
-    let (interpreter, refusal) = replay(&|| Interpreter::for_game(name), &script::lines(script));
-    interpreter.into_position(refusal)
+    let (interpreter, error) = replay(&|| Interpreter::for_game(name), &script::lines(script));
+    interpreter.into_position(error)
 }

@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::budget::Allowance;
 use super::filter::WaitingMessage;
 use super::offers::OfferedMove;
-use super::script::Refusal;
+use super::script::ScriptError;
 use super::story::{State, Story};
 
 /// The state of a game after a script. If a line was rejected, this is the state before that line.
@@ -28,7 +28,7 @@ pub struct GamePosition {
     /// Under proof of work, the payments that have been taken back.
     pub reversed_payments: Vec<ReversedPayment>,
     /// The first line that could not be played.
-    pub refusal: Option<Refusal>,
+    pub refusal: Option<ScriptError>,
 }
 
 /// A payment that was on a miner's chain, and is missing from the branch that the miner follows now.

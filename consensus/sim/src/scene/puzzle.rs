@@ -15,7 +15,7 @@ use super::moves::Move;
 use super::position::GamePosition;
 use super::protocols;
 use super::referee::Referee;
-use super::script::{self, Line, Refusal};
+use super::script::{self, Line, ScriptError};
 use super::story::Log;
 use super::vocabulary::Vocabulary;
 
@@ -44,7 +44,7 @@ impl Puzzle {
     /// # Errors
     /// Returns the first line that is invalid, or whose condition names something that cannot happen.
     /// The solution and the companion scene are not played.
-    pub fn parse(name: &str, text: &str) -> Result<Self, Refusal> {
+    pub fn parse(name: &str, text: &str) -> Result<Self, ScriptError> {
         let mut lines = script::lines(text);
         let companion = split_off_section(&mut lines, "companion")?;
         let solution = split_off_section(&mut lines, "solution")?;
@@ -105,8 +105,8 @@ impl Puzzle {
         if self.companion.is_empty() {
             return None;
         }
-        let (interpreter, refusal) = replay(&|| Interpreter::for_game(&self.name), &self.companion);
-        Some(interpreter.into_position(refusal))
+        let (interpreter, error) = replay(&|| Interpreter::for_game(&self.name), &self.companion);
+        Some(interpreter.into_position(error))
     }
 
     /// Returns the author's moves, if the file has them.
@@ -119,7 +119,7 @@ impl Puzzle {
         section_text(&self.companion)
     }
 
-    fn play_setup(&self) -> (Interpreter, Option<Refusal>) {
+    fn play_setup(&self) -> (Interpreter, Option<ScriptError>) {
         replay(&|| Interpreter::for_game(&self.name), &self.setup)
     }
 
@@ -129,15 +129,15 @@ impl Puzzle {
             interpreter.begin_solution(self.referee.clone());
             interpreter
         };
-        let (interpreter, refusal) = replay(&start, moves);
-        interpreter.into_position(refusal)
+        let (interpreter, error) = replay(&start, moves);
+        interpreter.into_position(error)
     }
 
     /// Plays the setup, and then parses the goals, which depend on the protocol and the number of members.
-    fn check_setup(&mut self, goals: &[Line]) -> Result<(), Refusal> {
+    fn check_setup(&mut self, goals: &[Line]) -> Result<(), ScriptError> {
         let interpreter = match self.play_setup() {
             (interpreter, None) => interpreter,
-            (_, Some(refusal)) => return Err(refusal),
+            (_, Some(error)) => return Err(error),
         };
         let mut vocabulary = interpreter.vocabulary().expect("a setup that plays has a protocol").clone();
         vocabulary.letters = self.possible_letters(&vocabulary);
@@ -187,7 +187,7 @@ impl Puzzle {
 
 /// Rejects the first `expect` line of a section that names something which cannot happen. Other faults of a line
 /// are reported when the section is played.
-fn check_expectations(lines: &[Line], mut vocabulary: Option<Vocabulary>) -> Result<(), Refusal> {
+fn check_expectations(lines: &[Line], mut vocabulary: Option<Vocabulary>) -> Result<(), ScriptError> {
     for line in lines {
         if line.verb == "protocol" {
             let opened = protocols::open(&line.arguments(), &mut Log::new(false));
@@ -204,7 +204,7 @@ fn check_expectations(lines: &[Line], mut vocabulary: Option<Vocabulary>) -> Res
 }
 
 /// Removes a section's heading and all later lines from `lines`, and returns the lines after the heading.
-fn split_off_section(lines: &mut Vec<Line>, heading: &str) -> Result<Vec<Line>, Refusal> {
+fn split_off_section(lines: &mut Vec<Line>, heading: &str) -> Result<Vec<Line>, ScriptError> {
     let Some(start) = lines.iter().position(|line| line.verb == heading) else { return Ok(Vec::new()) };
     if !lines[start].arguments().is_empty() {
         return Err(lines[start]

@@ -71,7 +71,7 @@ fn a_solution_cannot_change_the_setup_or_exceed_the_budget() {
     ] {
         let position = puzzle.position(&format!("deliver to 1\n{forbidden}"));
         assert_eq!(
-            position.refusal.map(|refusal| refusal.line),
+            position.refusal.map(|error| error.line),
             Some(1 + forbidden.lines().count()),
             "{forbidden}"
         );
@@ -149,8 +149,8 @@ fn a_goal_that_names_something_impossible_is_rejected_with_a_suggestion() {
         ("synchronous", "any wrote A", "write nothing"),
     ] {
         let text = format!("protocol {protocol}\nsubmit A to 0\ngoal {goal}");
-        let refusal = Puzzle::parse("", &text).unwrap_err();
-        assert!(refusal.line == 3 && refusal.reason.contains(advice), "{goal}: {refusal}");
+        let error = Puzzle::parse("", &text).unwrap_err();
+        assert!(error.line == 3 && error.reason.contains(advice), "{goal}: {error}");
     }
 }
 
@@ -161,8 +161,8 @@ fn a_mistyped_expectation_rejects_a_puzzle_but_only_warns_in_a_scene() {
         let text = format!("protocol pbft\ngoal disagreement\n{section}\n{mistyped}");
         assert_eq!(Puzzle::parse("", &text).unwrap_err().line, text.lines().count(), "{section}");
     }
-    let (story, refusal) = play("", &format!("protocol pbft\n{mistyped}"), false);
-    assert_eq!(refusal, None);
+    let (story, error) = play("", &format!("protocol pbft\n{mistyped}"), false);
+    assert_eq!(error, None);
     assert_eq!(story.warnings, ["line 2: pbft has no message \"COMIT\"; did you mean COMMIT?"]);
 }
 
@@ -299,12 +299,12 @@ fn a_submission_is_suggested_only_while_the_budget_allows_one() {
 fn a_rejected_line_suggests_only_moves_within_the_budget() {
     let file = "protocol pbft\ncrash 0 1\ngoal disagreement\nbudget restart 1";
     let puzzle = Puzzle::parse("", file).unwrap();
-    let refusal = puzzle.position("restart 0 1").refusal.unwrap();
-    assert!(refusal.possible.contains(&"restart 1".to_owned()), "{refusal:?}");
-    for line in refusal.possible {
+    let error = puzzle.position("restart 0 1").refusal.unwrap();
+    assert!(error.possible.contains(&"restart 1".to_owned()), "{error:?}");
+    for line in error.possible {
         assert_eq!(puzzle.position(&line).refusal, None, "{line}");
     }
 
-    let refusal = puzzle.position("send COMMIT A from 2 to 3").refusal.unwrap();
-    assert!(!refusal.reason.contains("`traitor"), "{refusal}");
+    let error = puzzle.position("send COMMIT A from 2 to 3").refusal.unwrap();
+    assert!(!error.reason.contains("`traitor"), "{error}");
 }

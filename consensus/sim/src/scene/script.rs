@@ -6,7 +6,7 @@ use serde::Serialize;
 /// The error for a script line that cannot be executed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, thiserror::Error)]
 #[error("line {line}: {reason}")]
-pub struct Refusal {
+pub struct ScriptError {
     /// The number of the rejected line, starting at 1.
     pub line: usize,
     /// The reason why the line was rejected.
@@ -50,8 +50,8 @@ impl Line {
     }
 
     /// Returns the error that rejects this line, without suggestions.
-    pub(super) fn rejected(&self, reason: impl Into<String>) -> Refusal {
-        Refusal { line: self.number, reason: reason.into(), possible: Vec::new() }
+    pub(super) fn rejected(&self, reason: impl Into<String>) -> ScriptError {
+        ScriptError { line: self.number, reason: reason.into(), possible: Vec::new() }
     }
 }
 

@@ -17,10 +17,10 @@ fn script(name: &str) -> &'static str {
     SCENES.iter().find(|scene| scene.name == name).unwrap().script
 }
 
-/// The line that is refused, or the expectations that are not met or test nothing.
+/// The line that is rejected, or the expectations that are not met or test nothing.
 fn failures(script: &str, all: bool) -> Vec<String> {
-    let (story, refusal) = play("test", script, all);
-    story.unmet.into_iter().chain(story.warnings).chain(refusal.map(|refusal| refusal.to_string())).collect()
+    let (story, error) = play("test", script, all);
+    story.unmet.into_iter().chain(story.warnings).chain(error.map(|error| error.to_string())).collect()
 }
 
 #[test]
@@ -85,8 +85,8 @@ fn the_explanation_of_a_message_matches_the_events_that_caused_it() {
         (script("pbft-equivocation"), "no longer expects progress", "more members complain"),
         (joined, "so it joins them", "has sent this before"),
     ] {
-        let (story, refusal) = play("", script, false);
-        assert!(refusal.is_none(), "{script}");
+        let (story, error) = play("", script, false);
+        assert!(error.is_none(), "{script}");
         let paragraphs = story.acts[0].steps.iter().flat_map(|step| &step.narration);
         let text = paragraphs.flat_map(|it| it.lines.clone()).collect::<Vec<_>>().join("\n");
         assert!(text.contains(right) && !text.contains(wrong), "{right}, and not {wrong}:\n{text}");
@@ -120,9 +120,9 @@ fn a_members_promise_survives_a_crash_and_restart() {
 
 #[test]
 fn an_impossible_step_is_rejected_with_a_list_of_possible_steps() {
-    let (story, refusal) = play("", "protocol paxos\n\n# phase 1\ntimeout 0\ndeliver PROMISE", false);
-    let refusal = refusal.unwrap();
-    assert_eq!((refusal.line, refusal.possible[0].as_str()), (5, "deliver PREPARE from 0 to 1 and 2"));
+    let (story, error) = play("", "protocol paxos\n\n# phase 1\ntimeout 0\ndeliver PROMISE", false);
+    let error = error.unwrap();
+    assert_eq!((error.line, error.possible[0].as_str()), (5, "deliver PREPARE from 0 to 1 and 2"));
     assert_eq!(story.acts[0].steps.len(), 2);
     for wrong in ["", "run", "protocol raft", "protocol pbft with 3 members", "protocol zab\ncrash 3"] {
         assert!(play("", wrong, false).1.is_some(), "{wrong}");
@@ -224,15 +224,15 @@ fn a_waiting_members_status_never_shows_more_votes_than_it_needs() {
     }
 }
 
-/// A random walk through each protocol, by the hints of its refusals alone.
+/// A random walk through each protocol, by the hints of its script errors alone.
 #[test]
 fn every_step_suggested_for_a_rejected_line_can_be_played() {
     let mut random = Random::new(1);
     for mut script in play("", "", false).1.unwrap().possible {
         for _ in 0..12 {
-            let refusal = play("", &format!("{script}\nnonsense"), false).1.unwrap();
-            assert_eq!(refusal.line, script.lines().count() + 1, "{refusal} in\n{script}");
-            let Some(next) = random.pick(&refusal.possible) else { break };
+            let error = play("", &format!("{script}\nnonsense"), false).1.unwrap();
+            assert_eq!(error.line, script.lines().count() + 1, "{error} in\n{script}");
+            let Some(next) = random.pick(&error.possible) else { break };
             script = format!("{script}\n{next}");
         }
     }

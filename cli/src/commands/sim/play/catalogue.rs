@@ -60,8 +60,8 @@ impl Catalogue {
             self.puzzles.insert(0, (OWN_SUBJECT, puzzle));
         } else {
             let position = scene::position(&name, &script);
-            if let Some(refusal) = &position.refusal {
-                return Err(script_failure(path, refusal));
+            if let Some(error) = &position.refusal {
+                return Err(script_failure(path, error));
             }
             warn_about_expectations(path, &position.story, context);
             self.scenes
@@ -96,9 +96,9 @@ impl Catalogue {
 }
 
 pub(super) fn parse_puzzle(name: &str, text: &str) -> Outcome<Puzzle> {
-    Puzzle::parse(name, text).map_err(|refusal| {
-        let failure = script_failure(name, &refusal);
-        if refusal.possible.is_empty() {
+    Puzzle::parse(name, text).map_err(|error| {
+        let failure = script_failure(name, &error);
+        if error.possible.is_empty() {
             return failure.hint("`synod sim play lost-disk --script` prints an example of a puzzle");
         }
         failure

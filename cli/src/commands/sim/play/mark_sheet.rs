@@ -73,7 +73,7 @@ impl FileResult {
     fn describe(&self) -> (&'static str, String) {
         match self {
             Self::Unreadable { error, .. } => ("unreadable", error.clone()),
-            Self::Marked(Mark { refusal: Some(refusal), .. }) => ("illegal move", refusal.to_string()),
+            Self::Marked(Mark { refusal: Some(error), .. }) => ("illegal move", error.to_string()),
             Self::Marked(Mark { verdict, .. }) if verdict.solved => ("solved", String::new()),
             Self::Marked(Mark { verdict, advice, .. }) => {
                 let unmet = verdict.goals.iter().filter(|goal| !goal.met);

@@ -6,7 +6,7 @@ use std::path::Path;
 use serde::Serialize;
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
-use synod_sim::scene::{GamePosition, Puzzle, Refusal, Verdict};
+use synod_sim::scene::{GamePosition, Puzzle, ScriptError, Verdict};
 
 use crate::commands::sim::show::{read_script_file, script_failure, with_possible_moves};
 use crate::context::Context;
@@ -37,9 +37,9 @@ pub(super) fn mark(puzzle: &Puzzle, solution: Option<&Path>, context: &Context) 
     let path = solution.unwrap_or(Path::new(&puzzle.name));
     let source = if path == Path::new("-") { "standard input".into() } else { path.to_string_lossy() };
     match mark.refusal {
-        Some(refusal) => Err(with_possible_moves(
-            Failure::failed(codes::ILLEGAL_MOVE, format!("{source}, {refusal}")),
-            &refusal,
+        Some(error) => Err(with_possible_moves(
+            Failure::failed(codes::ILLEGAL_MOVE, format!("{source}, {error}")),
+            &error,
         )),
         None if mark.verdict.solved => Ok(()),
         None => {
@@ -58,8 +58,8 @@ fn play_scene_and_author_solution(puzzle: &Puzzle) -> Outcome<GamePosition> {
         ));
     }
     if let Some(companion) = puzzle.companion_position() {
-        if let Some(refusal) = &companion.refusal {
-            return Err(script_failure(name, refusal));
+        if let Some(error) = &companion.refusal {
+            return Err(script_failure(name, error));
         }
         if let Some(unmet) = companion.story.unmet.first() {
             return Err(
@@ -81,7 +81,7 @@ fn play_scene_and_author_solution(puzzle: &Puzzle) -> Outcome<GamePosition> {
 pub(super) struct Mark {
     #[serde(flatten)]
     pub(super) verdict: Verdict,
-    pub(super) refusal: Option<Refusal>,
+    pub(super) refusal: Option<ScriptError>,
     /// Why an unsolved game may look stuck.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) advice: Vec<String>,
