@@ -213,11 +213,11 @@ pub(crate) fn call_request_for_transfer(from: Address, transfer: &Transfer) -> C
 pub(crate) fn inexact_delivery_warning(
     token: &Token,
     transfer: &Transfer,
-    trial: &CallView,
+    simulation: &CallView,
     force: bool,
 ) -> Outcome<Option<String>> {
-    Ok(match predict_from_simulation(transfer, trial) {
-        _ if !trial.succeeded => None,
+    Ok(match predict_from_simulation(transfer, simulation) {
+        _ if !simulation.succeeded => None,
         Effect::Arrived(amount) if amount == transfer.amount => None,
         Effect::Arrived(amount) => Some(format!(
             "in a simulation, {} arrive of {}",
@@ -256,10 +256,10 @@ pub(crate) fn require_successful_simulation(
         return Ok(());
     }
     let book = Book::open(&context.home()?, &session.network).unwrap_or_default();
-    let trial = DryRun { context, session, book: &book, abi: None, force };
+    let dry_run = DryRun { context, session, book: &book, abi: None, force };
     let request =
         CallRequest { gas_limit: Some(transaction.gas_limit.0), ..call_request_for_transaction(transaction) };
-    trial.simulate(&request).map(drop)
+    dry_run.simulate(&request).map(drop)
 }
 
 /// Raises the gas limit of a replacement transaction if it needs more gas on the current state.
@@ -278,8 +278,8 @@ pub(crate) fn raise_gas_limit_if_needed(
     }
     if is_contract_call_or_creation(session, transaction)? {
         let book = Book::open(&context.home()?, &session.network).unwrap_or_default();
-        let trial = DryRun { context, session, book: &book, abi: None, force };
-        let needed = trial.estimate_gas_limit(call_request_for_transaction(transaction), fees)?;
+        let dry_run = DryRun { context, session, book: &book, abi: None, force };
+        let needed = dry_run.estimate_gas_limit(call_request_for_transaction(transaction), fees)?;
         transaction.gas_limit = transaction.gas_limit.max(Gas(needed));
     }
     Ok(())

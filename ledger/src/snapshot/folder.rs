@@ -17,7 +17,7 @@ use super::manifest::{ChunkName, MANIFEST_LIMIT, Manifest, Untrue};
 use crate::state::{Loading, State, System};
 
 /// The number of most recent snapshots that are retained.
-const KEPT: usize = 2;
+const RETAINED_SNAPSHOTS: usize = 2;
 /// The maximum size of a snapshot's finality proof, in bytes. The proof must fit into one network response
 /// together with the manifest.
 const PROOF_LIMIT: usize = 4 * 1024 * 1024;
@@ -196,7 +196,7 @@ impl<D: Disk> Snapshots<D> {
     /// Fails on a disk error.
     pub fn keep_newest(&self, base: Option<Height>) -> Result<(), SnapshotError> {
         let heights: Vec<Height> = self.lock_manifests().keys().copied().collect();
-        let newest = &heights[heights.len().saturating_sub(KEPT)..];
+        let newest = &heights[heights.len().saturating_sub(RETAINED_SNAPSHOTS)..];
         let old: BTreeSet<Height> = self.disk.list()?.iter().filter_map(|name| height_of(name)).collect();
         let is_old =
             |height: &Height| newest.first().is_some_and(|lowest| height < lowest) && base != Some(*height);

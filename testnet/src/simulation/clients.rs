@@ -22,7 +22,7 @@ const PAYMENT: u64 = 1_000_000_000_000_000_000;
 /// The competing transfers that one simulated client has signed with the same nonce, and the time at which it
 /// signed the first.
 #[derive(Debug)]
-struct Wish {
+struct PaymentIntent {
     since: Time,
     transfers: Vec<VerifiedTransaction>,
 }
@@ -30,7 +30,7 @@ struct Wish {
 /// The state of all simulated clients in a run.
 #[derive(Debug, Default)]
 pub(super) struct Clients {
-    wishes: BTreeMap<(Address, u64), Wish>,
+    intents: BTreeMap<(Address, u64), PaymentIntent>,
     signed: BTreeSet<TransactionId>,
 }
 
@@ -45,7 +45,7 @@ impl Clients {
         let any = random.below(CLIENTS);
         let waits = |client: u64| {
             let address = account(client);
-            clients.wishes.get(&(address, nonce_of(address))).map(|wish| wish.since)
+            clients.intents.get(&(address, nonce_of(address))).map(|intent| intent.since)
         };
         let oldest = (0..CLIENTS).filter_map(|client| Some((waits(client)?, client))).min();
         let Some((_, oldest_client)) = oldest else { return any };
@@ -61,21 +61,21 @@ impl Clients {
         now: Time,
         random: &mut Random,
     ) -> VerifiedTransaction {
-        let wish = self
-            .wishes
+        let intent = self
+            .intents
             .entry((account(client), nonce))
-            .or_insert_with(|| Wish { since: now, transfers: Vec::new() });
-        let another = wish.transfers.len() < RIVALS && random.chance(100_000);
-        if wish.transfers.is_empty() || another {
+            .or_insert_with(|| PaymentIntent { since: now, transfers: Vec::new() });
+        let another = intent.transfers.len() < RIVALS && random.chance(100_000);
+        if intent.transfers.is_empty() || another {
             let to = account(random.below(PAYEES));
             let value = u128::from(random.below(PAYMENT));
             let key = key(client);
             let transfer = signed(rules, &key, unsigned(rules, key.public(), nonce, to, value));
             self.signed.insert(transfer.id());
-            wish.transfers.push(transfer);
+            intent.transfers.push(transfer);
         }
-        let last = wish.transfers.len() as u64;
-        wish.transfers[random.below(last) as usize].clone()
+        let last = intent.transfers.len() as u64;
+        intent.transfers[random.below(last) as usize].clone()
     }
 
     /// Returns the pending transfers that a node would have received by gossip. For each client, this is the
@@ -83,8 +83,8 @@ impl Clients {
     pub(super) fn gossiped_transfers(&self, nonce_of: impl Fn(Address) -> u64) -> Vec<VerifiedTransaction> {
         let first = |client| {
             let address = account(client);
-            let wish = self.wishes.get(&(address, nonce_of(address)))?;
-            wish.transfers.first().cloned()
+            let intent = self.intents.get(&(address, nonce_of(address)))?;
+            intent.transfers.first().cloned()
         };
         (0..CLIENTS).filter_map(first).collect()
     }
@@ -101,7 +101,7 @@ impl Clients {
 
     /// Returns the creation time of the oldest transfer whose nonce is still unused according to `nonce_of`.
     pub(super) fn oldest_pending_time(&self, nonce_of: impl Fn(Address) -> u64) -> Option<Time> {
-        let waiting = self.wishes.iter().filter(|((address, nonce), _)| nonce_of(*address) <= *nonce);
-        waiting.map(|(_, wish)| wish.since).min()
+        let waiting = self.intents.iter().filter(|((address, nonce), _)| nonce_of(*address) <= *nonce);
+        waiting.map(|(_, intent)| intent.since).min()
     }
 }

@@ -110,7 +110,7 @@ impl Validity for Checks {
 
 impl<P: Simulated> Chain for RealChain<P>
 where
-    P::Record: Kept,
+    P::Record: StorableRecord,
 {
     type Node = MemberNode<P::Record>;
     type Ordering = P;
@@ -141,7 +141,12 @@ where
         MemberNode::from_storage(Storage::new(seed), Rc::clone(&self.0), seed)
     }
 
-    fn wish(&mut self, running: &[&Self::Node], now: Time, random: &mut Random) -> Option<Transfer> {
+    fn generate_transaction(
+        &mut self,
+        running: &[&Self::Node],
+        now: Time,
+        random: &mut Random,
+    ) -> Option<Transfer> {
         let view = random.pick(running)?.below.view();
         let nonce_of = |address: Address| view.account(&address).nonce;
         let mut clients = self.0.clients.borrow_mut();
@@ -166,12 +171,15 @@ where
 }
 
 /// The trait bounds that a record needs in order to be stored in a vote journal.
-pub(super) trait Kept:
+pub(super) trait StorableRecord:
     Clone + fmt::Debug + PartialEq + Serialize + DeserializeOwned + Send + 'static
 {
 }
 
-impl<R: Clone + fmt::Debug + PartialEq + Serialize + DeserializeOwned + Send + 'static> Kept for R {}
+impl<R> StorableRecord for R where
+    R: Clone + fmt::Debug + PartialEq + Serialize + DeserializeOwned + Send + 'static
+{
+}
 
 /// The parts of a simulated member that lie below the consensus protocol: its ledger, mempool and vote
 /// journal.
@@ -196,7 +204,7 @@ pub(super) struct MemberNode<R> {
     synced_certificate: Option<Certificate>,
 }
 
-impl<R: Kept> MemberNode<R> {
+impl<R: StorableRecord> MemberNode<R> {
     fn from_storage(storage: Storage, common: Rc<Common>, seed: u64) -> Self {
         Self::boot(storage, common, seed, 0, None)
     }
@@ -264,7 +272,7 @@ impl<R: Kept> MemberNode<R> {
     }
 }
 
-impl<R: Kept> Node for MemberNode<R> {
+impl<R: StorableRecord> Node for MemberNode<R> {
     type Transaction = Transfer;
     type Record = R;
 

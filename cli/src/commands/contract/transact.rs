@@ -168,11 +168,11 @@ impl<'a> Transact<'a> {
 
     /// Simulates the transaction, and returns the gas limit to use.
     fn estimate_gas_limit(&self, from: &Account) -> Outcome<u64> {
-        let trial = self.dry_run();
+        let dry_run = self.dry_run();
         if let Some(to) = self.to {
-            trial.require_code(to)?;
+            dry_run.require_code(to)?;
         }
-        trial.estimate_gas_limit(self.request(from), &self.options.single.send.fees)
+        dry_run.estimate_gas_limit(self.request(from), &self.options.single.send.fees)
     }
 
     /// Decodes the receipt. The messages, and the reason for a VM halt, are available only from a trace.

@@ -245,7 +245,7 @@ impl Sending<'_> {
             )?;
             let warning = match self.payment.session.node.call_contract(&request).map_err(Failure::from) {
                 Err(failure) if force && failure.code() == codes::LIMIT_EXCEEDED => None,
-                trial => inexact_delivery_warning(token, &transfer, &trial?, force)?,
+                simulation => inexact_delivery_warning(token, &transfer, &simulation?, force)?,
             };
             warning
                 .into_iter()

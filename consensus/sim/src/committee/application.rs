@@ -41,7 +41,12 @@ pub trait Chain: Sized {
     fn open(&self, seed: u64) -> Self::Node;
     /// Generates a client's next transaction, if there is one. The client may read its account from one of
     /// the running nodes.
-    fn wish(&mut self, running: &[&Self::Node], now: Time, random: &mut Random) -> Option<Self::Transaction>;
+    fn generate_transaction(
+        &mut self,
+        running: &[&Self::Node],
+        now: Time,
+        random: &mut Random,
+    ) -> Option<Self::Transaction>;
     /// Builds the transaction that readmits a member after it has lost its disk. The transaction ends the
     /// epoch, and the member votes again in the next one. `incarnation` counts how often the member has
     /// rejoined. Returns `None` if the chain's committee never changes.

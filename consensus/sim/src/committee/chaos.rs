@@ -256,7 +256,7 @@ impl<C: Chain> World<C> {
     /// Returns the kind of partition that outlasts the other faults in this run, if any.
     fn draw_lasting_partition(&mut self) -> Option<Fault> {
         // The fault-model table and scripted runs specify their own endings.
-        if self.trial.is_some() || self.script.is_some() {
+        if self.table_cell.is_some() || self.script.is_some() {
             return None;
         }
         self.random.pick(&[Fault::Partition, Fault::OneWay]).copied().filter(|kind| self.swarm.has(*kind))
@@ -303,8 +303,10 @@ impl<C: Chain> World<C> {
         let mut voters: Vec<usize> = (0..self.committee.len()).filter(may_vote).collect();
         let quorum = if C::Ordering::SWITCHES { self.committee.len() - 1 } else { self.committee.quorum() };
         let lasting_partition = self.draw_lasting_partition();
-        let left = match self.trial {
-            Some(trial) => self.committee.len().saturating_sub(self.byzantine_count() + trial.stopped),
+        let left = match self.table_cell {
+            Some(conditions) => {
+                self.committee.len().saturating_sub(self.byzantine_count() + conditions.stopped)
+            }
             None if self.ending.crashes || self.script.is_some() || lasting_partition.is_some() => quorum,
             None => voters.len(),
         };

@@ -575,15 +575,17 @@ impl<C: Chain> World<C> {
         if !self.is_submitting() {
             return;
         }
-        let wishes = if self.pending_transaction_count() < backlog_limit(&self.limits) {
+        let count = if self.pending_transaction_count() < backlog_limit(&self.limits) {
             self.random.between(1, 3)
         } else {
             0
         };
-        for _ in 0..wishes {
+        for _ in 0..count {
             let running = self.processes.iter().filter(|process| process.replica.is_some());
             let nodes: Vec<&C::Node> = running.map(|process| &process.node).collect();
-            let Some(transaction) = self.chain.wish(&nodes, now, &mut self.random) else { continue };
+            let Some(transaction) = self.chain.generate_transaction(&nodes, now, &mut self.random) else {
+                continue;
+            };
             self.submit_transaction(&transaction);
         }
         // Heartbeat blocks appear only while the clients pause.

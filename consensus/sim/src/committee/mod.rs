@@ -66,7 +66,7 @@ use self::application::{Chain, Node};
 use self::clocks::ClockHistory;
 use self::figures::Meter;
 use self::model::ModelChain;
-use self::models::Trial;
+use self::models::CellConditions;
 use self::models::flp::Delayed;
 use self::observer::Observer;
 use self::ordering::{Lies, Simulated};
@@ -225,7 +225,7 @@ struct World<C: Chain> {
     meter: Option<Meter>,
     /// Extra conditions, such as permanent crashes, if this simulation tests one case of the table that
     /// `synod sim table` prints.
-    trial: Option<Trial>,
+    table_cell: Option<CellConditions>,
     /// The messages that an adversarial scheduler holds back to prevent any decision, as in the FLP
     /// impossibility proof ([`models::flp`]).
     delayed: Option<Delayed<C::Ordering>>,
@@ -379,7 +379,7 @@ impl<C: Chain> World<C> {
             execution_us: 0,
             script: None,
             meter: None,
-            trial: None,
+            table_cell: None,
             delayed: None,
             random,
         };

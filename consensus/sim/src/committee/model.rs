@@ -88,7 +88,12 @@ impl<P: Simulated> Chain for ModelChain<P> {
         }
     }
 
-    fn wish(&mut self, _: &[&ModelNode<P::Record>], _: Time, random: &mut Random) -> Option<Transfer> {
+    fn generate_transaction(
+        &mut self,
+        _: &[&ModelNode<P::Record>],
+        _: Time,
+        random: &mut Random,
+    ) -> Option<Transfer> {
         let from = random.below(ACCOUNTS as u64) as u8;
         let to = random.below(ACCOUNTS as u64) as u8;
         Some(self.pay(from, to, random.between(0, 2) as u16))
@@ -230,8 +235,8 @@ impl<R: Clone> Node for ModelNode<R> {
         if !blocks.iter().all(|body| body.is_empty() || transfers(body).is_some()) {
             return false;
         }
-        let mut trial = self.ledger.clone();
-        let last = blocks.iter().map(|body| trial.append(body)).last();
+        let mut scratch = self.ledger.clone();
+        let last = blocks.iter().map(|body| scratch.append(body)).last();
         if last != Some(goal) {
             return false;
         }

@@ -215,7 +215,7 @@ impl<C: Chain> World<C> {
         for at in 0..self.processes.len() {
             self.check_bounds(at);
         }
-        if self.trial.is_none() {
+        if self.table_cell.is_none() {
             self.check_sent_votes_are_durable((now.0 / 1000 / AUDIT_MS) as usize % self.processes.len());
         }
         if self.judges.values().any(|judge| judge.worthless() > 0) {
@@ -227,7 +227,7 @@ impl<C: Chain> World<C> {
             self.report_violation("A9", || format!("the honest member {named} is named a liar"));
         }
         // For the fault-model table, the run can end as soon as the members disagree.
-        self.is_over |= self.trial.is_some() && self.violation.is_some() && self.split().is_some();
+        self.is_over |= self.table_cell.is_some() && self.violation.is_some() && self.split().is_some();
         self.announce_epochs_periodically(now);
         self.maybe_switch_protocol();
         match self.healed_at {
@@ -243,7 +243,7 @@ impl<C: Chain> World<C> {
         }
         // A cell of the fault-model table must respect its timing model: in a synchronous network, no member
         // is isolated. Other runs inject only the requested faults.
-        let is_strict = match self.trial {
+        let is_strict = match self.table_cell {
             Some(_) => self.timing == Timing::Synchronous,
             None => !self.ending.cuts && self.script.is_none(),
         };
@@ -277,7 +277,7 @@ impl<C: Chain> World<C> {
     /// Returns the minimum number of blocks that this simulation must produce. It is below the default for
     /// `synod sim table`, and if the user has requested fewer blocks.
     fn required_block_count(&self) -> u64 {
-        if self.trial.is_some() { self.target_blocks } else { self.target_blocks.min(ENOUGH_BLOCKS) }
+        if self.table_cell.is_some() { self.target_blocks } else { self.target_blocks.min(ENOUGH_BLOCKS) }
     }
 
     /// True while the simulated clients are still submitting new transactions.
@@ -287,7 +287,7 @@ impl<C: Chain> World<C> {
             return self.healed_at.is_none();
         }
         let is_short = (self.observer.chain.len() as u64) < self.required_block_count();
-        let after_ms = if self.trial.is_some() {
+        let after_ms = if self.table_cell.is_some() {
             AFTER_MS
         } else {
             AFTER_MS * self.required_block_count() / ENOUGH_BLOCKS
@@ -307,7 +307,7 @@ impl<C: Chain> World<C> {
             Timing::Asynchronous => (faults + 2) * (healed.0 / 1000).max(TIMEOUT_CAP_MS),
             // The runs of the fault-model table are short, and so are their timeouts.
             Timing::UnknownBound => {
-                (faults + 2) * if self.trial.is_some() { 16 } else { 64 } * super::chaos::SLOW_DELTA_MS
+                (faults + 2) * if self.table_cell.is_some() { 16 } else { 64 } * super::chaos::SLOW_DELTA_MS
             }
             _ => (faults + 1) * TIMEOUT_CAP_MS + 8 * DELTA_MS,
         }

@@ -262,7 +262,7 @@ impl<L: Ledger> World<'_, L> {
         let now = self.scheduler.now();
         let to = to.0 as usize;
         for at in self.network.send(from, to, now, &mut self.random).into_iter().flatten() {
-            let at = self.trial.as_ref().map_or(at, |trial| trial.arrival(from, to, at));
+            let at = self.table_cell.as_ref().map_or(at, |cell| cell.arrival(from, to, at));
             self.schedule_delivery(from, to, at, Rc::clone(message));
         }
     }

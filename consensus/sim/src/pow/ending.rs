@@ -74,7 +74,7 @@ pub(super) enum Stage {
 impl<L: Ledger> World<'_, L> {
     /// Advances the simulation to its next `Stage` once the current stage's goal or time limit is reached.
     pub(super) fn advance_stage(&mut self) {
-        if self.trial.is_some() {
+        if self.table_cell.is_some() {
             return self.advance_fault_scenario();
         }
         let now = self.scheduler.now();

@@ -34,7 +34,7 @@ const SETTLING_MS: u64 = 400_000;
 
 /// The parameters and observations of a simulation that tests proof of work under one combination of faults
 /// and network timing.
-pub(super) struct Trial {
+pub(super) struct CellState {
     /// The number of miners, honest or not. All have the same hash power.
     miners: usize,
     liars: usize,
@@ -61,7 +61,7 @@ pub(crate) fn run(options: &Options, stopped: usize) -> (Report, Option<String>)
     let miners = options.nodes.unwrap_or(1).max(1);
     let liars = options.byzantine.unwrap_or(0).min(miners - 1);
     let honest = miners - liars;
-    let trial = Trial {
+    let cell = CellState {
         miners,
         liars,
         stopped,
@@ -78,16 +78,16 @@ pub(crate) fn run(options: &Options, stopped: usize) -> (Report, Option<String>)
     let parameters = Parameters::testnet(GENESIS_BITS);
     let depth = parameters.settled_depth;
     let setting = Setting { parameters, genesis: genesis(), open: &open };
-    let mut world = World::new(&options, &setting, Some(trial));
+    let mut world = World::new(&options, &setting, Some(cell));
     if let Some(attacker) = &mut world.attacker {
         attacker.target_settled_blocks(POWER * liars as u64 / miners as u64, depth);
     }
     let blocks = world.run_to_end();
-    let split = world.trial.as_mut().and_then(|trial| trial.split.take());
+    let split = world.table_cell.as_mut().and_then(|cell| cell.split.take());
     (world.report(&options, blocks), split)
 }
 
-impl Trial {
+impl CellState {
     /// Returns the hash rate of one miner.
     pub(super) fn power(&self) -> u64 {
         POWER / self.miners as u64
@@ -119,28 +119,28 @@ impl<L: Ledger> World<'_, L> {
     /// Records a block that an honest node has executed. Its ancestor 100 blocks below now counts as decided,
     /// so checks that no node has decided a different block at that height.
     pub(super) fn note_settled(&mut self, node: usize, executed: BlockHash) {
-        let Some(trial) = &mut self.trial else { return };
+        let Some(cell) = &mut self.table_cell else { return };
         let depth = self.config.rules.settled_depth as usize;
-        let chain = &mut trial.chains[node];
+        let chain = &mut cell.chains[node];
         chain.truncate((self.facts.height(executed) as usize).saturating_sub(1));
         chain.push(executed);
         let Some(at) = chain.len().checked_sub(depth + 1) else { return };
         let settled = chain[at];
-        if trial.settled.len() == at {
-            trial.settled.push((settled, node));
+        if cell.settled.len() == at {
+            cell.settled.push((settled, node));
         }
-        let (first, by) = trial.settled[at];
+        let (first, by) = cell.settled[at];
         if first != settled {
             let split = format!(
                 "two blocks at height {} had {depth} others on top: one at node {by}, and later another at node {node}",
                 at + 1
             );
-            trial.split = Some(split.clone());
+            cell.split = Some(split.clone());
             return self.report_violation("A1", || split);
         }
         let is_served = self.contains_test_transaction(settled);
-        if let Some(trial) = &mut self.trial {
-            trial.served[node] |= is_served;
+        if let Some(cell) = &mut self.table_cell {
+            cell.served[node] |= is_served;
         }
     }
 
@@ -162,7 +162,7 @@ impl<L: Ledger> World<'_, L> {
     /// 100 blocks deep on every running node, or reports a liveness failure at the deadline.
     pub(super) fn advance_fault_scenario(&mut self) {
         let now = self.scheduler.now();
-        let Some(stopped) = self.trial.as_ref().map(|trial| trial.stopped) else { return };
+        let Some(stopped) = self.table_cell.as_ref().map(|cell| cell.stopped) else { return };
         if now < Time(0).plus_ms(SUBMITTED_MS) {
             return;
         }
@@ -173,7 +173,7 @@ impl<L: Ledger> World<'_, L> {
             self.trace.record_action(now, node, TraceKind::Stop, |_| "stops for good".to_owned());
             self.nodes[node].power_cut(&mut self.random);
         }
-        let is_served = |node: &usize| self.trial.as_ref().is_some_and(|trial| trial.served[*node]);
+        let is_served = |node: &usize| self.table_cell.as_ref().is_some_and(|cell| cell.served[*node]);
         if !running.is_empty() && running.iter().all(is_served) {
             self.stage = Stage::Over;
         } else if now >= Time(0).plus_ms(SUBMITTED_MS + SETTLING_MS) {

@@ -30,7 +30,7 @@ use self::attacker::Attacker;
 #[cfg(feature = "mutants")]
 pub(crate) use self::audit::light_branches_are_forgotten;
 use self::ending::Stage;
-use self::fault_model_cells::Trial;
+use self::fault_model_cells::CellState;
 use self::mined_blocks::Facts;
 use self::node::{Node, NodeInput};
 pub use self::setting::{Setting, genesis, parameters};
@@ -102,7 +102,7 @@ struct World<'a, L> {
     healed_height: Option<u64>,
     ending: Ending,
     /// Extra state, kept only if this simulation tests one case of the table that `synod sim table` prints.
-    trial: Option<Trial>,
+    table_cell: Option<CellState>,
     setting: &'a Setting<'a, L>,
 }
 
@@ -114,7 +114,7 @@ pub fn run<L: Ledger>(options: &Options, setting: &Setting<'_, L>) -> Report {
 }
 
 impl<'a, L: Ledger> World<'a, L> {
-    fn new(options: &Options, setting: &'a Setting<'a, L>, trial: Option<Trial>) -> Self {
+    fn new(options: &Options, setting: &'a Setting<'a, L>, table_cell: Option<CellState>) -> Self {
         let mut random = Random::new(options.seed);
         let drawn = random.between(3, 6) as usize;
         let count = options.nodes.unwrap_or(drawn).clamp(1, 64);
@@ -125,8 +125,8 @@ impl<'a, L: Ledger> World<'a, L> {
         let mut config = setting::config(setting);
         // In networks of the first release, block times may go back. Every other seed runs such a network.
         config.rules.monotonic_time = options.seed % 2 == 1;
-        if let Some(trial) = &trial {
-            config.limits = trial.limits();
+        if let Some(cell) = &table_cell {
+            config.limits = cell.limits();
         }
         let network = Network::new(count + 1, &swarm, &mut random);
         let attacker = attacker::needs_attacker(&swarm)
@@ -148,7 +148,7 @@ impl<'a, L: Ledger> World<'a, L> {
             target_blocks: options.blocks.max(1),
             healed_height: None,
             ending: options.allowed_closing_faults(),
-            trial,
+            table_cell,
             setting,
             random,
         };
@@ -158,7 +158,7 @@ impl<'a, L: Ledger> World<'a, L> {
 
     fn populate(&mut self, count: usize) {
         let slow = self.swarm.has(Fault::SlowDisk);
-        let power = self.trial.as_ref().map_or(POWER / count as u64, Trial::power);
+        let power = self.table_cell.as_ref().map_or(POWER / count as u64, CellState::power);
         for index in 0..count {
             let others = (0..count + usize::from(self.attacker.is_some())).filter(|other| *other != index);
             let peers = others.map(|other| Peer(other as u64)).collect();

@@ -110,7 +110,7 @@ impl Generals {
         (relayed, decisions)
     }
 
-    /// Translates the script's lies into the choices of OM(m). A trial run finds the messages in which a traitor
+    /// Translates the script's lies into the choices of OM(m). A dry run finds the messages in which a traitor
     /// has a choice, which are the same in every run.
     fn oral_choices(&self, m: u8) -> Choices {
         let mut choices = Vec::new();

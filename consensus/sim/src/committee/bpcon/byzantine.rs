@@ -20,7 +20,7 @@ use synod_consensus_core::random::Random;
 
 /// Bounds a simulated Byzantine member's memory: the maximum number of old messages that it keeps to replay,
 /// and of proposals for which it collects votes.
-const KEPT: usize = 200;
+const MAX_STORED: usize = 200;
 
 /// The adversary that alters the messages of one Byzantine member.
 pub struct Liar {
@@ -113,7 +113,7 @@ impl Liar {
     /// Stores another member's vote. If the vote completes a quorum for one of this Byzantine primary's
     /// conflicting proposals, returns the resulting certificate message.
     fn collect_vote(&mut self, vote: &Vote) -> Option<Message> {
-        if self.gathered.len() >= KEPT {
+        if self.gathered.len() >= MAX_STORED {
             self.gathered.pop_first();
         }
         let key = (vote.phase, vote.choice);
@@ -272,7 +272,7 @@ impl Lies<Bpcon> for Liar {
     }
 
     fn alter(&mut self, to: MemberIndex, message: &Message, random: &mut Random) -> Vec<Message> {
-        if self.stale.len() < KEPT {
+        if self.stale.len() < MAX_STORED {
             self.stale.push(message.clone());
         }
         let message = message.clone();

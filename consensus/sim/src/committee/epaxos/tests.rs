@@ -61,8 +61,13 @@ impl<const OF: u64> Chain for Meeting<OF> {
         self.0.open(seed)
     }
 
-    fn wish(&mut self, running: &[&Self::Node], now: Time, random: &mut Random) -> Option<Transfer> {
-        self.0.wish(running, now, random)
+    fn generate_transaction(
+        &mut self,
+        running: &[&Self::Node],
+        now: Time,
+        random: &mut Random,
+    ) -> Option<Transfer> {
+        self.0.generate_transaction(running, now, random)
     }
 
     fn rejoin(&mut self, member: MemberIndex, epoch: Epoch, incarnation: u32) -> Option<Transfer> {

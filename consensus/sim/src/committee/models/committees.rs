@@ -19,7 +19,7 @@ pub(super) const FAULTS: usize = 2;
 /// The extra conditions under which a simulation tests one combination of protocol, faults and network
 /// timing.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::committee) struct Trial {
+pub(in crate::committee) struct CellConditions {
     /// The number of honest members that crash permanently when the temporary faults end.
     pub(in crate::committee) stopped: usize,
     /// True if an adversarial scheduler holds back every message that could lead to a decision, until fault
@@ -65,10 +65,10 @@ pub(super) fn predicted(cell: &Cell, model: FaultModel) -> Verdict {
 
 /// Runs one seed with the model ledger. Also describes where the honest members' chains diverged, if they
 /// did.
-fn run<P: Simulated>(options: &Options, trial: Trial) -> (Report, Option<String>) {
+fn run<P: Simulated>(options: &Options, conditions: CellConditions) -> (Report, Option<String>) {
     let mut world = World::<ModelChain<P>>::new(options);
-    world.delayed = trial.delays_decisions.then(Delayed::default);
-    world.trial = Some(trial);
+    world.delayed = conditions.delays_decisions.then(Delayed::default);
+    world.table_cell = Some(conditions);
     world.run_to_end();
     let split =
         world.split().map(|height| format!("honest members have different blocks at height {height}"));

@@ -8,7 +8,7 @@
 //!
 //! `consensus/sim/src/pow/fault_model_cells.rs` runs the cells.
 
-use super::{Cell, Entry, Row, Trial, Verdict};
+use super::{Cell, CellConditions, Entry, Row, Verdict};
 use crate::pow;
 use crate::report::{Options, Report, Subject, Timing};
 use synod_consensus_core::committee::FaultModel;
@@ -49,6 +49,6 @@ pub(super) fn predicted(cell: &Cell) -> Verdict {
     }
 }
 
-fn run(options: &Options, trial: Trial) -> (Report, Option<String>) {
-    pow::fault_model_cells::run(options, trial.stopped)
+fn run(options: &Options, conditions: CellConditions) -> (Report, Option<String>) {
+    pow::fault_model_cells::run(options, conditions.stopped)
 }

@@ -29,7 +29,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-pub(super) use self::committees::Trial;
+pub(super) use self::committees::CellConditions;
 use self::committees::entry;
 use crate::report::{Options, Report, Subject, Timing};
 use crate::swarm::Fault;
@@ -58,7 +58,7 @@ pub struct Entry {
     events: u64,
     /// The function that simulates the protocol for one seed. It returns the report and, if honest members
     /// disagreed, a description of the disagreement.
-    run: fn(&Options, Trial) -> (Report, Option<String>),
+    run: fn(&Options, CellConditions) -> (Report, Option<String>),
 }
 
 /// The protocols in the fault-model table.
@@ -224,8 +224,8 @@ impl Cell {
             trace,
             ..Options::of(self.entry.subject, seed)
         };
-        let trial = Trial { stopped: self.faults - self.byzantine_count(), delays_decisions };
-        let (mut report, split) = (self.entry.run)(&options, trial);
+        let conditions = CellConditions { stopped: self.faults - self.byzantine_count(), delays_decisions };
+        let (mut report, split) = (self.entry.run)(&options, conditions);
         report.command = format!("synod sim table --only {} --seed {seed}", self.name());
         let undecided = report.coverage.get(flp::UNDECIDED);
         let is_cut_off = report.events > self.entry.events;
