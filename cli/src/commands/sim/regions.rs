@@ -88,7 +88,7 @@ impl Regions {
             let load = Load { in_flight: 1, pause_ms: PAUSE_MS, interference_ppm: 0, payments };
             let Some(measured) = measure(*subject, load) else { continue };
             let Measured { leader, times_us, .. } =
-                measured.map_err(|violation| violation_failure(1, &violation))?;
+                measured.map_err(|error| violation_failure(1, &error.to_string()))?;
             let p50_ms = times_us.iter().map(|times| percentile_ms(times, 50)).collect();
             found.orderings.push(Row { ordering, leader, p50_ms });
         }
@@ -102,7 +102,7 @@ impl Regions {
                     payments,
                 };
                 let Some(measured) = measure(subject, load) else { continue };
-                let measured = measured.map_err(|violation| violation_failure(1, &violation))?;
+                let measured = measured.map_err(|error| violation_failure(1, &error.to_string()))?;
                 found.interference.push(Step::new(subject, percent, &measured));
             }
         }

@@ -19,7 +19,7 @@ use super::ledger::{Transfer, transfers};
 use super::model::ModelChain;
 use super::ordering::Simulated;
 use super::{Event, Packet, World};
-use crate::report::Subject;
+use crate::report::{Subject, Violation};
 use synod_consensus_core::bpcon::Bpcon;
 use synod_consensus_core::committee::{CommitteeMessage as _, Limits, Pickup};
 use synod_consensus_core::epaxos::EPaxos;
@@ -76,6 +76,17 @@ pub struct Measured {
     pub span_us: u64,
 }
 
+/// The reason why a wide-area simulation gave no measurement.
+#[derive(Debug, thiserror::Error)]
+pub enum MeasureError {
+    /// The run violated an invariant.
+    #[error("{}: {}", .0.oracle, .0.message)]
+    Violation(Violation),
+    /// The run made no progress.
+    #[error("payments are not decided")]
+    Stalled,
+}
+
 struct Payment {
     transfer: Transfer,
     since: Time,
@@ -119,7 +130,7 @@ impl Payment {
 ///
 /// # Errors
 /// Fails if the run violates an invariant or makes no progress.
-pub fn measure(subject: Subject, load: Load) -> Option<Result<Measured, String>> {
+pub fn measure(subject: Subject, load: Load) -> Option<Result<Measured, MeasureError>> {
     Some(match subject {
         Subject::Pow | Subject::Switching => return None,
         Subject::Pbft => run::<Pbft>(load),
@@ -131,7 +142,7 @@ pub fn measure(subject: Subject, load: Load) -> Option<Result<Measured, String>>
     })
 }
 
-fn run<P: Simulated>(load: Load) -> Result<Measured, String> {
+fn run<P: Simulated>(load: Load) -> Result<Measured, MeasureError> {
     let mut world = fault_free_world::<P>(REGIONS.len());
 
     // The network has one more node, for runs in which a member runs twice.
@@ -149,11 +160,11 @@ fn run<P: Simulated>(load: Load) -> Result<Measured, String> {
     {
         clients.note_proposal(&event, world.scheduler.now());
         world.handle_scripted_event(event);
-        if let Some(violation) = &world.violation {
-            return Err(format!("{}: {}", violation.oracle, violation.message));
+        if let Some(violation) = world.violation.take() {
+            return Err(MeasureError::Violation(violation));
         }
         if world.scheduler.now() > Time(0).plus_ms(LONGEST_MS) {
-            return Err("payments are not decided".to_owned());
+            return Err(MeasureError::Stalled);
         }
         clients.record_finalised_payments(&mut world);
     }
