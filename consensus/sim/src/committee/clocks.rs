@@ -155,9 +155,7 @@ impl<C: Chain> World<C> {
         let expected = slowest.max(self.time_known_to(at).unwrap_or_default());
         if are_clocks_known && time.0 + LEAD_MS < expected.0 {
             let behind_ms = expected.0 - time.0;
-            self.report_violation("A16", || {
-                format!("process {at} stamps a time that is {behind_ms} ms behind")
-            });
+            self.report_violation("A16", format!("process {at} stamps a time that is {behind_ms} ms behind"));
         }
 
         let now = self.scheduler.now();
@@ -214,9 +212,10 @@ impl<C: Chain> World<C> {
         let latest = self.true_time_plus(majority_ms.saturating_add_unsigned(LEAD_MS));
         if time > latest && !self.exceeds_fault_tolerance() {
             let ahead_ms = time.0 - self.true_time_plus(0).0;
-            self.report_violation("A16", || {
-                format!("process {at} has a timestamp that is {ahead_ms} ms ahead, which no majority of clocks was")
-            });
+            let message = format!(
+                "process {at} has a timestamp that is {ahead_ms} ms ahead, which no majority of clocks was"
+            );
+            self.report_violation("A16", message);
         }
     }
 

@@ -246,9 +246,10 @@ impl<C: Chain> World<C> {
             let event = Event::JournalSynced { process: at as u8, run: state.run };
             self.scheduler.schedule(now.plus_us(state.sync_us), event);
             if is_too_long {
-                self.report_violation("A7", || {
-                    format!("process {at} adds to a journal of {before} bytes without trimming it")
-                });
+                self.report_violation(
+                    "A7",
+                    format!("process {at} adds to a journal of {before} bytes without trimming it"),
+                );
             }
         }
         while let Some(effect) = self.processes[at].replica.as_mut().and_then(Replica::next_effect) {
@@ -415,7 +416,7 @@ impl<C: Chain> World<C> {
         };
         if position != expected {
             return self
-                .report_violation("A1", || format!("process {at} appends {position}, expected {expected}"));
+                .report_violation("A1", format!("process {at} appends {position}, expected {expected}"));
         }
         if let Some(meter) = &mut self.meter {
             meter.record_decided(body, self.processes[at].node.length() + 1);
@@ -424,7 +425,7 @@ impl<C: Chain> World<C> {
             Ok(hash) => hash,
             Err(reason) => {
                 return self
-                    .report_violation("A2", || format!("process {at} cannot append {position}: {reason}"));
+                    .report_violation("A2", format!("process {at} cannot append {position}: {reason}"));
             }
         };
         self.collect_node_reports(at);
@@ -509,7 +510,7 @@ impl<C: Chain> World<C> {
         if let Some(Complaint { oracle, message }) = complaint
             && self.processes[at].is_honest()
         {
-            self.report_violation(oracle, || format!("process {at}: {message}"));
+            self.report_violation(oracle, format!("process {at}: {message}"));
         }
     }
 
@@ -540,16 +541,15 @@ impl<C: Chain> World<C> {
                 self.count_coverage("liar caught");
                 let is_proof = C::Ordering::is_proof(&evidence, &self.processes[at].committee);
                 if !is_proof || self.is_honest(evidence.member) {
-                    self.report_violation("A9", || {
-                        format!("process {at} has worthless evidence: {evidence:?}")
-                    });
+                    self.report_violation("A9", format!("process {at} has worthless evidence: {evidence:?}"));
                 }
             }
             ProtocolEvent::Diverged { position, ours, theirs, .. } => {
                 if self.processes[at].is_honest() {
-                    self.report_violation("A1", || {
-                        format!("process {at} at {position}: {ours} here, {theirs} there")
-                    });
+                    self.report_violation(
+                        "A1",
+                        format!("process {at} at {position}: {ours} here, {theirs} there"),
+                    );
                 }
             }
         }
@@ -563,7 +563,7 @@ impl<C: Chain> World<C> {
         let Some(member) = self.committee.member(peer) else { return };
         // A Byzantine member's accusations need not be true.
         if self.processes[at].is_honest() && self.is_honest(member) {
-            self.report_violation("A9", || format!("process {at} accuses the honest member {peer}: {fault}"));
+            self.report_violation("A9", format!("process {at} accuses the honest member {peer}: {fault}"));
         }
         self.count_coverage("liar accused");
     }

@@ -145,8 +145,7 @@ impl<C: Chain> World<C> {
         let end = machine.and_then(|machine| machine.common().end_certificate());
         let Some(end) = end.cloned() else { return };
         if !process.written.is_empty() || process.fetching.is_some() {
-            return self
-                .report_violation("A1", || format!("process {at} ends an epoch and still writes in it"));
+            return self.report_violation("A1", format!("process {at} ends an epoch and still writes in it"));
         }
         process.ends.insert(end.statement.position.epoch, end);
         process.shown.clear();

@@ -72,9 +72,10 @@ impl<C: Chain> World<C> {
         let Some(hash) = self.processes[at].node.hash_at(height) else { return };
         match self.observer.chain.get(&height).copied() {
             Some(first) if first != hash => {
-                return self.report_violation("A1", || {
-                    format!("process {at} has {hash} at height {height}, another {first}")
-                });
+                return self.report_violation(
+                    "A1",
+                    format!("process {at} has {hash} at height {height}, another {first}"),
+                );
             }
             Some(_) => return,
             None => {}
@@ -82,9 +83,10 @@ impl<C: Chain> World<C> {
         self.observer.chain.insert(height, hash);
         if let Some(certified) = self.observer.certified.get(&height).copied().filter(|known| *known != hash)
         {
-            self.report_violation("A1", || {
-                format!("height {height} holds {hash} and is certified as {certified}")
-            });
+            self.report_violation(
+                "A1",
+                format!("height {height} holds {hash} and is certified as {certified}"),
+            );
         }
     }
 
@@ -95,16 +97,16 @@ impl<C: Chain> World<C> {
         let height = certificate.statement.height.0;
         let hash = certificate.statement.block_hash;
         if let Err(error) = certificate.verify(&self.processes[at].committee) {
-            return self.report_violation("A1", || {
-                format!("process {at} holds a certificate that is none: {error}")
-            });
+            return self
+                .report_violation("A1", format!("process {at} holds a certificate that is none: {error}"));
         }
         let known = self.observer.certified.insert(height, hash);
         let ours = self.observer.chain.get(&height).copied();
         if known.is_some_and(|known| known != hash) || ours.is_some_and(|ours| ours != hash) {
-            self.report_violation("A1", || {
-                format!("height {height} is certified as {hash}, and holds another block")
-            });
+            self.report_violation(
+                "A1",
+                format!("height {height} is certified as {hash}, and holds another block"),
+            );
         }
     }
 
@@ -145,7 +147,7 @@ impl<C: Chain> World<C> {
             return;
         }
         for (oracle, message) in broken {
-            self.report_violation(oracle, || format!("process {at}: {message}"));
+            self.report_violation(oracle, format!("process {at}: {message}"));
         }
     }
 
@@ -161,7 +163,7 @@ impl<C: Chain> World<C> {
             describe_lost_vote_or_block(replica.protocol(), &process.node, &process.sent, &process.attested);
         replica.protocol().note_restored(&mut process.sent);
         if let Some(lost) = lost {
-            self.report_violation("A10", || format!("process {at} forgot {lost}"));
+            self.report_violation("A10", format!("process {at} forgot {lost}"));
         }
     }
 
@@ -178,7 +180,7 @@ impl<C: Chain> World<C> {
         let (committee, has_ended) = self.current_committee(&left, &process.ends);
         if committee.epoch() != process.committee.epoch() {
             return self
-                .report_violation("A10", || format!("process {at} would forget its epoch in a power cut"));
+                .report_violation("A10", format!("process {at} would forget its epoch in a power cut"));
         }
         let proof = left.proof();
         let records = left.records();
@@ -190,20 +192,21 @@ impl<C: Chain> World<C> {
         let replica =
             Replica::<C::Ordering>::recover(self.config(at), records, history, &proof, 0, now, wall);
         if let Some(Complaint { oracle, message }) = complaint {
-            self.report_violation(oracle, || format!("process {at} after a power cut: {message}"));
+            self.report_violation(oracle, format!("process {at} after a power cut: {message}"));
         }
         let process = &self.processes[at];
         if let Some(lost) =
             describe_lost_vote_or_block(replica.protocol(), &left, &process.sent, &process.attested)
         {
-            self.report_violation("A10", || format!("process {at} would forget {lost} in a power cut"));
+            self.report_violation("A10", format!("process {at} would forget {lost} in a power cut"));
         }
         if let Some(slot) = unreported_certified_slot(replica, stored_slot)
             && slot >= last_slot
         {
-            self.report_violation("GEN-22", || {
-                format!("process {at} would not report slot {slot} as final after a power cut")
-            });
+            self.report_violation(
+                "GEN-22",
+                format!("process {at} would not report slot {slot} as final after a power cut"),
+            );
         }
     }
 
@@ -219,12 +222,12 @@ impl<C: Chain> World<C> {
             self.check_sent_votes_are_durable((now.0 / 1000 / AUDIT_MS) as usize % self.processes.len());
         }
         if self.judges.values().any(|judge| judge.worthless() > 0) {
-            self.report_violation("A9", || "evidence does not hold when a stranger checks it".to_owned());
+            self.report_violation("A9", "evidence does not hold when a stranger checks it".to_owned());
         }
         if let Some(named) =
             self.proven_byzantine_members().into_iter().find(|member| self.is_honest(*member))
         {
-            self.report_violation("A9", || format!("the honest member {named} is named a liar"));
+            self.report_violation("A9", format!("the honest member {named} is named a liar"));
         }
         // For the fault-model table, the run can end as soon as the members disagree.
         self.is_over |= self.table_cell.is_some() && self.violation.is_some() && self.split().is_some();
@@ -330,11 +333,12 @@ impl<C: Chain> World<C> {
         }
         if let Some((at, transaction)) = late {
             let waits = self.describe_waits();
-            return self.report_violation("A6", || {
+            return self.report_violation(
+                "A6",
                 format!(
                     "process {at} did not execute {transaction:?} within {bound} ms; waiting for: {waits:?}"
-                )
-            });
+                ),
+            );
         }
         if is_done && !self.is_submitting() {
             self.check_members_caught_up(now, bound);
@@ -361,15 +365,14 @@ impl<C: Chain> World<C> {
                 self.is_over = true;
             }
             (Some(at), _) if is_late => {
-                self.report_violation("A5", || {
-                    format!("process {at} lacks height {last}, which is certified")
-                });
+                self.report_violation("A5", format!("process {at} lacks height {last}, which is certified"));
             }
             (_, Some(at)) if is_late => {
                 let waits = self.describe_waits();
-                self.report_violation("A6", || {
-                    format!("process {at} has no certificate for height {executed} after {bound} ms; waiting for: {waits:?}")
-                });
+                let message = format!(
+                    "process {at} has no certificate for height {executed} after {bound} ms; waiting for: {waits:?}"
+                );
+                self.report_violation("A6", message);
             }
             _ => {}
         }
@@ -401,7 +404,7 @@ impl<C: Chain> World<C> {
             ("slots with attestations", attested, all),
         ];
         if let Some((what, count, bound)) = bounds.into_iter().find(|(_, count, bound)| count > bound) {
-            self.report_violation("A7", || format!("process {at} keeps {count} {what}, bound {bound}"));
+            self.report_violation("A7", format!("process {at} keeps {count} {what}, bound {bound}"));
         }
     }
 }

@@ -39,14 +39,15 @@ impl<L: Ledger> World<'_, L> {
         let tip = self.nodes[node].ledger.tip();
         if replica.protocol().tip().block_hash != tip {
             return self
-                .report_violation("A1", || format!("node {node}: machine and ledger have different tips"));
+                .report_violation("A1", format!("node {node}: machine and ledger have different tips"));
         }
         let work = self.facts.work(tip);
         let heavier = replica.protocol().complete_blocks().find(|hash| self.facts.work(*hash) > work);
         if let Some(heavier) = heavier {
-            self.report_violation("A1", || {
-                format!("node {node} stays at {tip}, though it holds the heavier {heavier}")
-            });
+            self.report_violation(
+                "A1",
+                format!("node {node} stays at {tip}, though it holds the heavier {heavier}"),
+            );
         }
     }
 
@@ -78,17 +79,17 @@ impl<L: Ledger> World<'_, L> {
             ("requests", requested, limits.requests),
         ];
         if let Some((what, count, bound)) = bounds.into_iter().find(|(_, count, bound)| count > bound) {
-            self.report_violation("A7", || format!("node {node} keeps {count} {what}, bound {bound}"));
+            self.report_violation("A7", format!("node {node} keeps {count} {what}, bound {bound}"));
         }
     }
 
     pub(super) fn check_executed(&mut self, node: usize, hash: BlockHash) {
         match self.facts.get(hash) {
             Some(fact) if fact.valid => {}
-            _ => self.report_violation("A2", || format!("node {node} executed the invalid block {hash}")),
+            _ => self.report_violation("A2", format!("node {node} executed the invalid block {hash}")),
         }
         if let Some(fault) = self.facts.header_fault(hash, self.config.rules.monotonic_time) {
-            self.report_violation("A2", || format!("node {node} executed {hash}: {fault}"));
+            self.report_violation("A2", format!("node {node} executed {hash}: {fault}"));
         }
         let settled = self.facts.height(hash).saturating_sub(self.config.rules.settled_depth);
         self.nodes[node].settled = self.nodes[node].settled.max(settled);
@@ -96,15 +97,14 @@ impl<L: Ledger> World<'_, L> {
 
     pub(super) fn check_rejected_block_is_invalid(&mut self, node: usize, hash: BlockHash) {
         if self.facts.get(hash).is_some_and(|fact| fact.valid) {
-            self.report_violation("A2", || format!("node {node} refused the valid block {hash}"));
+            self.report_violation("A2", format!("node {node} refused the valid block {hash}"));
         }
     }
 
     pub(super) fn check_rewound(&mut self, node: usize, before: BlockHash, to: BlockHash) {
         if !self.facts.is_ancestor_or_self(to, before) {
-            return self.report_violation("A1", || {
-                format!("node {node} rewound to {to}, which is not below {before}")
-            });
+            return self
+                .report_violation("A1", format!("node {node} rewound to {to}, which is not below {before}"));
         }
         self.note_heavy_headers(node);
         let height = self.facts.height(to);
@@ -134,9 +134,10 @@ impl<L: Ledger> World<'_, L> {
     pub(super) fn check_announced_block_survived(&mut self, node: usize) {
         let Some(announced) = self.nodes[node].heaviest_announced else { return };
         if announced != self.facts.genesis() && self.nodes[node].ledger.load(announced).is_none() {
-            self.report_violation("A5", || {
-                format!("node {node} lost block {announced} that it had told others of")
-            });
+            self.report_violation(
+                "A5",
+                format!("node {node} lost block {announced} that it had told others of"),
+            );
         }
     }
 
@@ -146,7 +147,7 @@ impl<L: Ledger> World<'_, L> {
             return;
         };
         if !replica.protocol().is_marked_invalid(hash) {
-            self.report_violation("A10", || format!("node {node} forgot that it had condemned block {hash}"));
+            self.report_violation("A10", format!("node {node} forgot that it had condemned block {hash}"));
         }
     }
 
@@ -156,7 +157,7 @@ impl<L: Ledger> World<'_, L> {
             self.count_coverage(name);
         }
         if let Some(complaint) = self.nodes[node].ledger.complaint() {
-            self.report_violation(complaint.oracle, || format!("node {node}: {}", complaint.message));
+            self.report_violation(complaint.oracle, format!("node {node}: {}", complaint.message));
         }
     }
 }

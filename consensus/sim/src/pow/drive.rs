@@ -208,7 +208,7 @@ impl<L: Ledger> World<'_, L> {
             self.perform_effect(node, effect);
         }
         if std::mem::take(&mut self.nodes[node].owes_event) {
-            self.report_violation("A1", || format!("node {node} reversed settled blocks without saying so"));
+            self.report_violation("A1", format!("node {node} reversed settled blocks without saying so"));
         }
         self.set_wake(node);
     }
@@ -281,9 +281,10 @@ impl<L: Ledger> World<'_, L> {
         let parent = self.facts.parent(hash);
         if parent != self.nodes[node].ledger.tip() {
             if self.facts.get(parent).is_none_or(|fact| fact.valid) {
-                self.report_violation("A1", || {
-                    format!("node {node} appends {hash}, whose parent is not the tip")
-                });
+                self.report_violation(
+                    "A1",
+                    format!("node {node} appends {hash}, whose parent is not the tip"),
+                );
             }
             return;
         }
@@ -321,7 +322,7 @@ impl<L: Ledger> World<'_, L> {
         self.trace.event(self.scheduler.now(), 8, node, short(to));
         let before = self.nodes[node].ledger.tip();
         if let Err(reason) = self.nodes[node].ledger.rewind(to) {
-            return self.report_violation("A1", || format!("node {node} cannot rewind: {reason}"));
+            return self.report_violation("A1", format!("node {node} cannot rewind: {reason}"));
         }
         self.check_rewound(node, before, to);
         self.collect_ledger_reports(node);
@@ -390,7 +391,7 @@ impl<L: Ledger> World<'_, L> {
         });
         let is_soft = matches!(fault, Fault::TimedOut(_) | Fault::EmptyPromise);
         if (peer.0 as usize) < self.nodes.len() && !is_soft {
-            self.report_violation("A9", || format!("node {node} accuses the honest node {peer}: {fault}"));
+            self.report_violation("A9", format!("node {node} accuses the honest node {peer}: {fault}"));
         }
         if *fault == Fault::Flood {
             self.count_coverage("flood found out");

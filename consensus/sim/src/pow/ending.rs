@@ -154,9 +154,7 @@ impl<L: Ledger> World<'_, L> {
             let height = self.facts.height(self.heaviest_honest_tip());
             self.stage = Stage::Calm { since: now, height, converged: false, apart: None };
         } else if now >= healed.plus_ms(CALM_MS) {
-            self.report_violation("A6", || {
-                "the difficulty did not find back to its ordinary pace".to_owned()
-            });
+            self.report_violation("A6", "the difficulty did not find back to its ordinary pace".to_owned());
         }
     }
 
@@ -221,11 +219,10 @@ impl<L: Ledger> World<'_, L> {
             // One part may have found no block in time, or both may be on the same branch.
             self.partition_to_force_reorg();
         } else if now >= since.plus_ms(DECIDE_MS) {
-            self.report_violation("A6", || {
-                format!(
-                    "{decided} blocks decided long after healing, at height {height} then; reorganised: {has_reorg}"
-                )
-            });
+            let message = format!(
+                "{decided} blocks decided long after healing, at height {height} then; reorganised: {has_reorg}"
+            );
+            self.report_violation("A6", message);
         }
     }
 
@@ -234,9 +231,10 @@ impl<L: Ledger> World<'_, L> {
         let tip = self.heaviest_honest_tip();
         let Some(node) = self.nodes.iter().position(|node| node.ledger.tip() == tip) else { return };
         if self.nodes[node].ledger.waits_since().is_some_and(|since| since < calm) {
-            self.report_violation("A6", || {
-                format!("a transaction that waits since before {calm} is not executed at {tip}")
-            });
+            self.report_violation(
+                "A6",
+                format!("a transaction that waits since before {calm} is not executed at {tip}"),
+            );
         }
     }
 
@@ -280,9 +278,10 @@ impl<L: Ledger> World<'_, L> {
             })
             .collect();
         let spread = self.fork_depth();
-        self.report_violation("A6", || {
-            format!("the tips differ by {spread} blocks {when}: {}", tips.join(", "))
-        });
+        self.report_violation(
+            "A6",
+            format!("the tips differ by {spread} blocks {when}: {}", tips.join(", ")),
+        );
     }
 
     /// Returns the number of blocks from the highest common ancestor of all tips to the highest tip.

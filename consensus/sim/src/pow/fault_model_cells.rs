@@ -136,7 +136,7 @@ impl<L: Ledger> World<'_, L> {
                 at + 1
             );
             cell.split = Some(split.clone());
-            return self.report_violation("A1", || split);
+            return self.report_violation("A1", split);
         }
         let is_served = self.contains_test_transaction(settled);
         if let Some(cell) = &mut self.table_cell {
@@ -178,9 +178,10 @@ impl<L: Ledger> World<'_, L> {
             self.stage = Stage::Over;
         } else if now >= Time(0).plus_ms(SUBMITTED_MS + SETTLING_MS) {
             let seconds = SETTLING_MS / 1000;
-            self.report_violation("A6", || {
-                format!("a transaction is not settled {seconds} s after it was submitted")
-            });
+            self.report_violation(
+                "A6",
+                format!("a transaction is not settled {seconds} s after it was submitted"),
+            );
         }
     }
 }

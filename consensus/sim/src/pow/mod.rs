@@ -192,7 +192,7 @@ impl<'a, L: Ledger> World<'a, L> {
         };
         let text = cause.downcast_ref::<String>().cloned();
         let text = text.or_else(|| cause.downcast_ref::<&str>().map(|text| (*text).to_owned()));
-        self.report_violation("A8", || format!("panic: {}", text.unwrap_or_default()));
+        self.report_violation("A8", format!("panic: {}", text.unwrap_or_default()));
         // A ledger may be inconsistent after a panic, so none is read any more.
         0
     }
@@ -203,7 +203,7 @@ impl<'a, L: Ledger> World<'a, L> {
             && let Some(event) = self.scheduler.take()
         {
             if self.trace.events() > most {
-                return self.report_violation("A6", || format!("{most} events and no end"));
+                return self.report_violation("A6", format!("{most} events and no end"));
             }
             if self.stage == Stage::Over {
                 return;
@@ -262,10 +262,10 @@ impl<'a, L: Ledger> World<'a, L> {
         *self.coverage.entry(name).or_default() += 1;
     }
 
-    fn report_violation(&mut self, oracle: &str, message: impl FnOnce() -> String) {
+    fn report_violation(&mut self, oracle: &str, message: String) {
         if self.violation.is_none() {
             let at_ms = self.scheduler.now().0 / 1000;
-            self.violation = Some(Violation { oracle: oracle.to_owned(), message: message(), at_ms });
+            self.violation = Some(Violation { oracle: oracle.to_owned(), message, at_ms });
         }
     }
 
