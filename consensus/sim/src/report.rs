@@ -241,6 +241,11 @@ pub struct Report {
     pub trace_events: Vec<crate::trace::TraceEvent>,
 }
 
+/// Converts a run's coverage counters to the form in [`Report::coverage`].
+pub(crate) fn with_owned_names(coverage: BTreeMap<&str, u64>) -> BTreeMap<String, u64> {
+    coverage.into_iter().map(|(name, count)| (name.to_owned(), count)).collect()
+}
+
 impl Report {
     /// True if the simulation was too uneventful to be a meaningful test. That is the case with fewer than 20
     /// blocks, or without a leader change. Under proof of work, a reorganisation and a recovery from the

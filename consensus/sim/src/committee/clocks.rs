@@ -60,6 +60,10 @@ impl ClockReader {
         let timestamps = Timestamps::new(parent, now);
         Self { timestamps, read_offsets: BTreeMap::new(), changed_at: now, last_payload: None }
     }
+
+    fn forget_disconnected(&mut self, connected: &[MemberIndex]) {
+        self.read_offsets.retain(|member, _| connected.contains(member));
+    }
 }
 
 impl<C: Chain> World<C> {
@@ -245,7 +249,7 @@ impl<C: Chain> World<C> {
         let wall = self.wall_clock(at);
         let reader = &mut self.processes[at].clock_reader;
         reader.timestamps.update(sizes, &connected, self.scheduler.now(), wall);
-        reader.read_offsets.retain(|member, _| connected.contains(member));
+        reader.forget_disconnected(&connected);
         connected
     }
 

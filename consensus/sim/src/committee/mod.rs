@@ -74,7 +74,7 @@ use self::process::Process;
 use self::twins::Script;
 use super::adjust_options::{Ending, scale_limit_to_blocks};
 use super::network::Network;
-use super::report::{Options, Report, Subject, Timing, Violation};
+use super::report::{Options, Report, Subject, Timing, Violation, with_owned_names};
 use super::scheduler::Scheduler;
 use super::swarm::{FAULT_PPM, Fault, Swarm};
 use super::trace::Trace;
@@ -299,12 +299,12 @@ pub(super) fn known_committee_with_model(
 impl<C: Chain> World<C> {
     /// Creates a run with fixed limits, for measurements and scripted scenarios.
     fn new(options: &Options) -> Self {
-        Self::prepared(options, |_| {})
+        Self::prepared(options, &|_| {})
     }
 
     /// Creates a run of the random search, whose seed also selects the members' limits.
     fn with_varied_limits(options: &Options) -> Self {
-        Self::prepared(options, |world| {
+        Self::prepared(options, &|world| {
             if world.random.chance(FAULT_PPM) && options.only.is_none() && options.allows(Fault::FailedFetch)
             {
                 world.swarm.add(Fault::FailedFetch);
@@ -317,7 +317,7 @@ impl<C: Chain> World<C> {
     }
 
     /// Creates a run, and calls `prepare` before the members start.
-    fn prepared(options: &Options, prepare: impl FnOnce(&mut Self)) -> Self {
+    fn prepared(options: &Options, prepare: &dyn Fn(&mut Self)) -> Self {
         let mut random = Random::new(options.seed);
         let is_lying = C::Ordering::MODEL == FaultModel::Byzantine;
         let (sizes, least): (&[usize], _) =
@@ -584,7 +584,7 @@ impl<C: Chain> World<C> {
             virtual_ms,
             blocks,
             healed_height: self.healed_height,
-            coverage: self.coverage.into_iter().map(|(name, count)| (name.to_owned(), count)).collect(),
+            coverage: with_owned_names(self.coverage),
             violation: self.violation,
             command: options.command(),
             trace: trace_events.iter().map(ToString::to_string).collect(),

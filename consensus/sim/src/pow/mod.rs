@@ -37,7 +37,7 @@ pub use self::setting::{Setting, genesis, parameters};
 use super::adjust_options::{Ending, scale_limit_to_blocks};
 use super::ledger::Ledger;
 use super::network::Network;
-use super::report::{Options, Report, Violation};
+use super::report::{Options, Report, Violation, with_owned_names};
 use super::scheduler::Scheduler;
 use super::swarm::{Fault, Swarm};
 use super::trace::Trace;
@@ -282,7 +282,7 @@ impl<'a, L: Ledger> World<'a, L> {
             virtual_ms,
             blocks,
             healed_height: self.healed_height,
-            coverage: self.coverage.into_iter().map(|(name, count)| (name.to_owned(), count)).collect(),
+            coverage: with_owned_names(self.coverage),
             violation: self.violation,
             command: options.command(),
             trace: trace_events.iter().map(ToString::to_string).collect(),

@@ -128,6 +128,10 @@ enum Lost {
     None,
 }
 
+/// For each protocol message sent so far, keyed by sender, receiver and text: true if it has been delivered.
+/// Used to recognise retransmissions.
+type SentMessages = BTreeMap<(usize, usize, String), bool>;
+
 enum Work<P: Protocol> {
     Input(usize, Input<P>),
     Deliver(InFlight<P::Message>),
@@ -144,9 +148,7 @@ pub(super) struct Network<H: Host> {
     flights: Vec<InFlight<MessageOf<H>>>,
     work: VecDeque<Work<H::Ordering>>,
     cuts: BTreeSet<(usize, usize)>,
-    /// For each protocol message sent so far, keyed by sender, receiver and text: true if it has been
-    /// delivered. Used to recognise retransmissions.
-    sent: BTreeMap<(usize, usize, String), bool>,
+    sent: SentMessages,
     /// True if a protocol message other than housekeeping (such as a heartbeat) has been sent in this step.
     has_news: bool,
     lost_repeats: Lost,
@@ -323,8 +325,9 @@ impl<H: Host> Network<H> {
         if restarts_handshake(words.name) {
             // The new handshake may consist of the same messages as the last one. If they were dropped as repeats, a
             // follower could never rejoin its leader.
-            self.sent
-                .retain(|(sender, receiver, _), _| ![(from, to), (to, from)].contains(&(*sender, *receiver)));
+            forget_sent(&mut self.sent, &|sender, receiver| {
+                [(from, to), (to, from)].contains(&(sender, receiver))
+            });
         }
         let is_lost = match self.sent.get(&(from, to, text.clone())) {
             Some(true) => self.lost_repeats != Lost::None,
@@ -385,6 +388,12 @@ impl<H: Host> Network<H> {
             log.record_housekeeping_receipt(before, from, to, text, why);
         }
     }
+}
+
+/// Forgets the messages whose sender and receiver satisfy `is_forgotten`. The predicate is a trait object, so that
+/// the map's removal code is compiled once for all protocols.
+fn forget_sent(sent: &mut SentMessages, is_forgotten: &dyn Fn(usize, usize) -> bool) {
+    sent.retain(|(from, to, _), _| !is_forgotten(*from, *to));
 }
 
 /// Returns true if the replica reports that it is the leader, and that its view or ballot is established

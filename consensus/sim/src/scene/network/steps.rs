@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 use synod_consensus_core::{Input, Peer};
 
 use super::{
-    Host, INPUTS, InFlight, Lost, Member, MessageOf, Network, Work, is_active_leader, possible_moves,
+    Host, INPUTS, InFlight, Lost, Member, MessageOf, Network, Work, forget_sent, is_active_leader,
+    possible_moves,
 };
 use crate::journal::ModelJournal;
 use crate::scene::decisions::HeldDecisions;
@@ -134,7 +135,7 @@ impl<H: Host> Network<H> {
     fn crash(&mut self, at: usize, log: &mut Log) {
         log.note(Kind::Act, at, "crashes");
         self.members[at].running = None;
-        self.sent.retain(|(from, to, _), _| *from != at && *to != at);
+        forget_sent(&mut self.sent, &|from, to| from == at || to == at);
         self.drop_in_flight_messages(|_, to| to == at, log);
         for other in self.peers(at) {
             self.notify_both_ends(at, other, Input::Disconnected);
@@ -179,13 +180,10 @@ impl<H: Host> Network<H> {
     }
 
     fn heal(&mut self, links: Option<&Links>, log: &mut Log) -> Result<(), String> {
-        let is_named =
-            |(from, to): &(usize, usize)| links.is_none_or(|links| links.contains_link(*from, *to));
-        let healed: Vec<(usize, usize)> = self.cuts.iter().copied().filter(is_named).collect();
+        let healed = remove_cuts(&mut self.cuts, links);
         if healed.is_empty() {
             return Err("no such link is cut".to_owned());
         }
-        self.cuts.retain(|link| !is_named(link));
         for own_links in healed.chunk_by(|link, next| link.0 == next.0) {
             let at = own_links[0].0;
             if links.is_some() {
@@ -342,4 +340,9 @@ impl<H: Host> Stage for Network<H> {
         }
         graph
     }
+}
+
+/// Removes and returns the cuts among `links`, or all cuts if `links` is `None`.
+fn remove_cuts(cuts: &mut BTreeSet<(usize, usize)>, links: Option<&Links>) -> Vec<(usize, usize)> {
+    cuts.extract_if(.., |(from, to)| links.is_none_or(|links| links.contains_link(*from, *to))).collect()
 }
