@@ -6,7 +6,7 @@
 
 use synod_types::{B256, BlockHash, Bytes, Height, TransactionId, U256};
 use synod_vm::tracer::{Limited, NoTracer, Tracer};
-use synod_vm::{Estimate, Execution, Host, Refusal};
+use synod_vm::{Estimate, Execution, Host, InvalidTransaction};
 
 use crate::block_log::BlockHistory;
 use crate::execution::contract::{BlockHost, environment};
@@ -36,7 +36,7 @@ pub enum CallError {
     NoState(#[from] NoState),
     /// The VM rejected the call before executing it.
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Refused(#[from] InvalidTransaction),
     /// The call exceeded its time or memory limit.
     #[error("the call needs more time or memory than this node allows")]
     Stopped,
@@ -162,7 +162,7 @@ impl<H: BlockHistory> Reader<H> {
         query: CallQuery<'_>,
         tracer: T,
         bounds: &Bounds<'_>,
-        run: impl FnOnce(&dyn Host, &synod_vm::Block, &mut Limited<'_, T>) -> Result<A, Refusal>,
+        run: impl FnOnce(&dyn Host, &synod_vm::Block, &mut Limited<'_, T>) -> Result<A, InvalidTransaction>,
     ) -> Result<(At<A>, T), CallError> {
         let (block, below) = self.block_with_ancestor_hashes(at)?;
         let rules = self.rules_after(&block);

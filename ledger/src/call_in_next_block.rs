@@ -11,7 +11,7 @@
 use synod_types::block::transactions_root;
 use synod_types::{Block, Receipt, U256, UnixMillis, VerifiedTransaction};
 use synod_vm::tracer::{Limited, NoTracer, Tracer};
-use synod_vm::{Estimate, Execution, Host, Refusal, Status, Transaction, Vm};
+use synod_vm::{Estimate, Execution, Host, InvalidTransaction, Status, Transaction, Vm};
 
 use crate::block_log::BlockHistory;
 use crate::call_at_block::{AncestorHashes, At, Bounds, CallError, OnParent};
@@ -290,9 +290,11 @@ impl Run<'_> {
         if ran_out && self.has_reduced_gas_cap(call) { Err(CallError::Crowded) } else { Ok(()) }
     }
 
-    fn refusal_to_error(&self, call: &Transaction, refusal: Refusal) -> CallError {
+    fn refusal_to_error(&self, call: &Transaction, refusal: InvalidTransaction) -> CallError {
         match refusal {
-            Refusal::IntrinsicGasTooLow { .. } if self.has_reduced_gas_cap(call) => CallError::Crowded,
+            InvalidTransaction::IntrinsicGasTooLow { .. } if self.has_reduced_gas_cap(call) => {
+                CallError::Crowded
+            }
             refusal => refusal.into(),
         }
     }

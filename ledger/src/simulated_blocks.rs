@@ -5,7 +5,7 @@
 use alloy_primitives::{Log, keccak256};
 use synod_types::{B256, U256};
 use synod_vm::tracer::{Limited, TransferTracer};
-use synod_vm::{Block, Execution, Host, Refusal, Transaction, Vm};
+use synod_vm::{Block, Execution, Host, InvalidTransaction, Transaction, Vm};
 
 use crate::call_at_block::{Bounds, CallError};
 use crate::overrides::{BlockOverride, Overridden, Overrides};
@@ -195,7 +195,7 @@ impl Run<'_> {
             // has run out.
             let has_the_rest = planned.gas_limit != Some(call.gas_limit);
             let execution = self.call(&block, &call).map_err(|error| match error {
-                CallError::Refused(Refusal::IntrinsicGasTooLow { .. }) if has_the_rest => CallError::Plan(
+                CallError::Refused(InvalidTransaction::IntrinsicGasTooLow { .. }) if has_the_rest => CallError::Plan(
                     "block gas limit reached: all calls of a simulation share one block's gas, so simulate fewer at a time",
                 ),
                 error => error,
@@ -228,9 +228,11 @@ impl Run<'_> {
         let max_fee = planned.call.max_fee_per_gas;
         let base_fee = block.base_fee;
         match self.plan.validates {
-            true if found < expected => Err(Refusal::NonceTooLow { expected, found }.into()),
-            true if found > expected => Err(Refusal::NonceTooHigh { expected, found }.into()),
-            true if max_fee < base_fee => Err(Refusal::FeeBelowBaseFee { max_fee, base_fee }.into()),
+            true if found < expected => Err(InvalidTransaction::NonceTooLow { expected, found }.into()),
+            true if found > expected => Err(InvalidTransaction::NonceTooHigh { expected, found }.into()),
+            true if max_fee < base_fee => {
+                Err(InvalidTransaction::FeeBelowBaseFee { max_fee, base_fee }.into())
+            }
             _ => Ok(Transaction {
                 nonce: found,
                 gas_limit: gas_limit.min(self.gas_left),

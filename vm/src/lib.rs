@@ -65,5 +65,7 @@ pub use halt::Halt;
 pub use host::{Account, Host};
 pub use interpreter::create_address;
 pub use machine::Status;
-pub use transaction::{Blobs, Block, Burnt, Estimate, Execution, Refusal, Transaction, Transfer, Vm};
+pub use transaction::{
+    Blobs, Block, Burnt, Estimate, Execution, InvalidTransaction, Transaction, Transfer, Vm,
+};
 pub use world::World;

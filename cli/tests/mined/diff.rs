@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use serde_json::json;
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_types::test_accounts::WELL_KNOWN;
 
 use crate::support::falsifying_proxy::{Answer, FalsifyingProxy};
@@ -62,12 +62,12 @@ impl ReorganisedNode {
 
 /// The response of a node that has undone its old branch, and has not executed the new one yet.
 fn missing_block() -> Answer {
-    Err(Refusal::new(ErrorCode::NotFound, "there is no block 1"))
+    Err(ApiError::new(ErrorCode::NotFound, "there is no block 1"))
 }
 
 /// The response of a node whose chain changes while it reads an old state from its index.
 fn unreadable_state() -> Answer {
-    Err(Refusal::new(ErrorCode::Internal, "the node cannot read the data for this request"))
+    Err(ApiError::new(ErrorCode::Internal, "the node cannot read the data for this request"))
 }
 
 fn is_status(response: &Answer) -> bool {

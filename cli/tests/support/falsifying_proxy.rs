@@ -5,11 +5,11 @@ use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
 
 use serde_json::{Value, json};
-use synod_api::types::Refusal;
+use synod_api::types::ApiError;
 
 use super::node::read_request;
 
-pub type Answer = Result<Value, Refusal>;
+pub type Answer = Result<Value, ApiError>;
 type Responder = Box<dyn FnMut(&Call<'_>) -> Answer + Send>;
 
 pub struct FalsifyingProxy {

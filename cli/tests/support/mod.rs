@@ -220,7 +220,7 @@ pub fn port_flags() -> Vec<String> {
 }
 
 /// Calls a method of the node at `url`.
-pub fn call_rpc(url: &str, method: &str, parameters: Value) -> Result<Value, synod_api::types::Refusal> {
+pub fn call_rpc(url: &str, method: &str, parameters: Value) -> Result<Value, synod_api::types::ApiError> {
     use synod_api::client::{self, Url};
     let body = client::http::post(
         &Url::parse(url).unwrap(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde_json::{Value, json};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_test_features::wait::until;
 use synod_types::{Address, B256, Bytes, Transaction};
 
@@ -130,10 +130,10 @@ impl WalletFixture {
             let recipient = Transaction::from_bytes(&raw).unwrap().body().to;
             match mode {
                 ProxyMode::Rejects(to) if recipient == Some(to) => {
-                    Err(Refusal::new(ErrorCode::InsufficientFunds, "no funds"))
+                    Err(ApiError::new(ErrorCode::InsufficientFunds, "no funds"))
                 }
                 ProxyMode::Loses => Ok(json!({"id": B256::ZERO, "outcome": "pending"})),
-                ProxyMode::HidesAcceptance => call.forward().and(Err(Refusal::new(ErrorCode::Busy, "busy"))),
+                ProxyMode::HidesAcceptance => call.forward().and(Err(ApiError::new(ErrorCode::Busy, "busy"))),
                 _ => call.forward(),
             }
         });

@@ -31,6 +31,7 @@
 //! being included.
 
 mod admission;
+mod api_errors;
 mod eviction;
 mod fees;
 pub mod fixture;
@@ -42,7 +43,6 @@ mod nonce_window;
 mod offers;
 mod pickup;
 mod queue;
-mod refusals;
 mod rejection;
 mod replaced;
 mod reset;

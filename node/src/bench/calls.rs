@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use alloy_primitives::{B256, Bytes};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_consensus_core::Time;
 use synod_consensus_core::committee::{MemberIndex, Payload};
 use synod_log::bench::Percentiles;
@@ -112,7 +112,7 @@ impl ClientRequests {
     ///
     /// # Errors
     /// Fails if another member is the leader or the queue is full.
-    pub(super) fn submit(&self, bytes: Bytes) -> Result<oneshot::Receiver<Height>, Refusal> {
+    pub(super) fn submit(&self, bytes: Bytes) -> Result<oneshot::Receiver<Height>, ApiError> {
         let mut state = self.state();
         if !state.leads {
             if state.refused_since.is_none() {
@@ -120,11 +120,11 @@ impl ClientRequests {
                 self.report(&state);
             }
             return Err(
-                Refusal::new(ErrorCode::NotReady, "another member leads").hint("submit it to the leader")
+                ApiError::new(ErrorCode::NotReady, "another member leads").hint("submit it to the leader")
             );
         }
         if state.waiting_bytes + bytes.len() > QUEUE_BYTES {
-            return Err(Refusal::new(ErrorCode::Busy, "too many payloads are waiting to be ordered")
+            return Err(ApiError::new(ErrorCode::Busy, "too many payloads are waiting to be ordered")
                 .hint("try again in a few seconds"));
         }
         let (reply, answer) = oneshot::channel();
@@ -232,10 +232,10 @@ impl Orders for RpcParts {
         PAYLOAD_BYTES
     }
 
-    async fn order(&self, bytes: Bytes) -> Result<Height, Refusal> {
+    async fn order(&self, bytes: Bytes) -> Result<Height, ApiError> {
         let answer = self.calls.submit(bytes)?;
         answer.await.map_err(|_| {
-            Refusal::new(ErrorCode::Busy, "the payload was not ordered before the view changed")
+            ApiError::new(ErrorCode::Busy, "the payload was not ordered before the view changed")
                 .hint("try again")
         })
     }

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use synod_api::types::{Cursor, ErrorCode, Refusal};
+use synod_api::types::{ApiError, Cursor, ErrorCode};
 use synod_ledger::logs::{FoundLog, LogFilter, matching};
 use synod_types::{Block, BlockHash, Receipt};
 
@@ -74,7 +74,7 @@ impl AbandonedBranches {
         after: Cursor,
         limit: usize,
         visited: &mut u64,
-    ) -> Result<Vec<Step>, Refusal> {
+    ) -> Result<Vec<Step>, ApiError> {
         while let Some(tip) = self.tip(*visited)? {
             if tip != after {
                 return changes::steps_to(tree, after, tip, log_cache::MAX_BLOCKS, limit);
@@ -84,10 +84,10 @@ impl AbandonedBranches {
         Ok(Vec::new())
     }
 
-    fn tip(&self, number: u64) -> Result<Option<Cursor>, Refusal> {
+    fn tip(&self, number: u64) -> Result<Option<Cursor>, ApiError> {
         let tips = self.tips();
         let index = number.checked_sub(tips.forgotten).ok_or_else(|| {
-            Refusal::new(
+            ApiError::new(
                 ErrorCode::CursorTooOld,
                 "too many reorganisations happened since the client last read",
             )

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use synod_api::types::{ErrorCode, Refusal, SolveOutcome};
+use synod_api::types::{ApiError, ErrorCode, SolveOutcome};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{Address, BlockHash, U256};
 use tokio::sync::watch;
@@ -130,7 +130,7 @@ impl Dispatcher {
     ///
     /// # Errors
     /// Fails with the error of [`MiningApi::template`] if there is still no work after the timeout.
-    pub(super) async fn work(&self, miner: Miner) -> Result<Unit, Refusal> {
+    pub(super) async fn work(&self, miner: Miner) -> Result<Unit, ApiError> {
         let until = Instant::now() + SHORT_TIMEOUT;
         let mut base = self.base.clone();
         loop {
@@ -151,7 +151,7 @@ impl Dispatcher {
     ///
     /// # Errors
     /// Fails with the error of [`MiningApi::template`] if the node has no work until the timeout.
-    pub(super) async fn wait_for_new_work(&self, miner: Miner) -> Result<Unit, Refusal> {
+    pub(super) async fn wait_for_new_work(&self, miner: Miner) -> Result<Unit, ApiError> {
         let begun = Instant::now();
         let mut base = self.base.clone();
         let mut given = self.last_job_of(miner);
@@ -183,7 +183,7 @@ impl Dispatcher {
     ///
     /// # Errors
     /// Fails if the node is too busy.
-    pub(super) async fn submit(&self, header: &[u8; HEADER_LENGTH]) -> Result<Verdict, Refusal> {
+    pub(super) async fn submit(&self, header: &[u8; HEADER_LENGTH]) -> Result<Verdict, ApiError> {
         let found = self.units().find(header);
         let verdict = match found {
             Ok(solution) => self.submit_solution(header, solution).await?,
@@ -199,7 +199,7 @@ impl Dispatcher {
         &self,
         header: &[u8; HEADER_LENGTH],
         solution: Solution,
-    ) -> Result<Verdict, Refusal> {
+    ) -> Result<Verdict, ApiError> {
         let Solution { template_id, extra_nonce, time, nonce } = solution;
         let view = self.backend.solve(template_id, extra_nonce, time, nonce).await?;
         Ok(match view.outcome {
@@ -214,7 +214,7 @@ impl Dispatcher {
     }
 
     /// Returns the block template for a reward account, rebuilding it if the cached template is outdated.
-    async fn work_template(&self, account: Address) -> Result<Arc<WorkTemplate>, Refusal> {
+    async fn work_template(&self, account: Address) -> Result<Arc<WorkTemplate>, ApiError> {
         let mut stocks = self.stocks.lock().await;
         if let Some(cached) = stocks.get(&account).filter(|cached| cached.is_fresh()) {
             return Ok(Arc::clone(&cached.work_template));
@@ -222,9 +222,9 @@ impl Dispatcher {
         let mut base = self.base.clone();
         base.mark_unchanged();
         let asking = self.backend.template(account, None);
-        let slow = || Refusal::new(ErrorCode::Busy, "the ledger is busy").hint("try again in a few seconds");
+        let slow = || ApiError::new(ErrorCode::Busy, "the ledger is busy").hint("try again in a few seconds");
         let view = tokio::time::timeout(TEMPLATE_TIMEOUT, asking).await.map_err(|_| slow())??;
-        let work_template = Arc::new(WorkTemplate::new(&view).ok_or_else(Refusal::internal)?);
+        let work_template = Arc::new(WorkTemplate::new(&view).ok_or_else(ApiError::internal)?);
         if stocks.len() >= ACCOUNTS && !stocks.contains_key(&account) {
             let oldest = stocks.iter().min_by_key(|(_, cached)| cached.made_at).map(|(account, _)| *account);
             oldest.map(|oldest| stocks.remove(&oldest));
@@ -257,8 +257,8 @@ impl Dispatcher {
     }
 }
 
-fn stopping_error() -> Refusal {
-    Refusal::new(ErrorCode::Unavailable, "the node is stopping")
+fn stopping_error() -> ApiError {
+    ApiError::new(ErrorCode::Unavailable, "the node is stopping")
 }
 
 impl Cached {

@@ -18,7 +18,7 @@ use hyper::{Method, Request, Response, StatusCode};
 use jsonrpsee::server::{HttpBody, HttpResponse};
 use serde_json::{Value, json};
 use synod_api::recipient::UnsafeRecipient;
-use synod_api::types::Refusal;
+use synod_api::types::ApiError;
 use synod_types::Address;
 use tokio::task::AbortHandle;
 
@@ -294,14 +294,14 @@ impl ServerState {
     }
 }
 
-fn work_response(id: &Value, work: Result<super::units::Unit, Refusal>) -> HttpResponse {
+fn work_response(id: &Value, work: Result<super::units::Unit, ApiError>) -> HttpResponse {
     match work {
         Ok(unit) => json_answer(StatusCode::OK, call::success_response(id, &call::encode_work(&unit))),
         Err(refusal) => unavailable_response(id, &refusal),
     }
 }
 
-fn verdict_response(id: &Value, verdict: Result<Verdict, Refusal>) -> HttpResponse {
+fn verdict_response(id: &Value, verdict: Result<Verdict, ApiError>) -> HttpResponse {
     let verdict = match verdict {
         Ok(verdict) => verdict,
         Err(refusal) => return unavailable_response(id, &refusal),
@@ -315,7 +315,7 @@ fn verdict_response(id: &Value, verdict: Result<Verdict, Refusal>) -> HttpRespon
 }
 
 /// Builds the HTTP 503 response for a node that has no work or is too busy. Miners retry after a pause.
-fn unavailable_response(id: &Value, refusal: &Refusal) -> HttpResponse {
+fn unavailable_response(id: &Value, refusal: &ApiError) -> HttpResponse {
     let body = call::error_response(id, &json!(refusal.code.number()), &refusal.message);
     json_answer(StatusCode::SERVICE_UNAVAILABLE, body)
 }

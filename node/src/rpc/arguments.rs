@@ -11,7 +11,7 @@ use jsonrpsee::types::Params;
 use jsonrpsee::types::params::ParamsSequence;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Deserializer};
-use synod_api::types::{ErrorCode, Refusal, text};
+use synod_api::types::{ApiError, ErrorCode, text};
 use synod_types::{Address, TransactionId};
 
 /// The declaration of one parameter of an RPC method.
@@ -55,8 +55,8 @@ impl Parameter {
         Self { optional: true, ..self }
     }
 
-    fn malformed_error(&self) -> Refusal {
-        Refusal::new(ErrorCode::Malformed, format!("the parameter {} must be {}", self.name, self.form))
+    fn malformed_error(&self) -> ApiError {
+        ApiError::new(ErrorCode::Malformed, format!("the parameter {} must be {}", self.name, self.form))
     }
 }
 
@@ -79,9 +79,9 @@ pub(super) struct Arguments<'a> {
 }
 
 impl<'a> Arguments<'a> {
-    pub(super) fn parse(params: &'a Params<'_>, expected: &'static [Parameter]) -> Result<Self, Refusal> {
+    pub(super) fn parse(params: &'a Params<'_>, expected: &'static [Parameter]) -> Result<Self, ApiError> {
         if params.is_object() {
-            return Err(Refusal::new(ErrorCode::Malformed, "parameters are given by position, in an array"));
+            return Err(ApiError::new(ErrorCode::Malformed, "parameters are given by position, in an array"));
         }
         // jsonrpsee recognises an empty list only without spaces in it.
         let is_empty = |text: &str| {
@@ -95,20 +95,20 @@ impl<'a> Arguments<'a> {
     }
 
     /// Reads the next parameter, which must be present.
-    pub(super) fn required<T: DeserializeOwned>(&mut self) -> Result<T, Refusal> {
+    pub(super) fn required<T: DeserializeOwned>(&mut self) -> Result<T, ApiError> {
         let parameter = self.next_expected();
         let next = self.given.as_mut().and_then(|given| given.next::<T>().ok());
         next.ok_or_else(|| parameter.malformed_error())
     }
 
     /// Reads the next parameter. Returns `None` if it is absent or `null`.
-    pub(super) fn optional<T: DeserializeOwned>(&mut self) -> Result<Option<T>, Refusal> {
+    pub(super) fn optional<T: DeserializeOwned>(&mut self) -> Result<Option<T>, ApiError> {
         let parameter = self.next_expected();
         self.next_given(parameter)
     }
 
     /// Reads the next parameter, which must be declared as a [`Form::Count`], and checks its range.
-    pub(super) fn next_count(&mut self) -> Result<u32, Refusal> {
+    pub(super) fn next_count(&mut self) -> Result<u32, ApiError> {
         let parameter = self.next_expected();
         let Form::Count { most, default } = parameter.form else {
             panic!("{} is not a count", parameter.name);
@@ -118,42 +118,42 @@ impl<'a> Arguments<'a> {
         let count = u32::try_from(count).ok().filter(|count| (1..=most).contains(count));
         count.ok_or_else(|| {
             let sentence = format!("{} must be from 1 to {most}", parameter.name);
-            Refusal::new(ErrorCode::LimitExceeded, sentence).hint("ask for the rest in further calls")
+            ApiError::new(ErrorCode::LimitExceeded, sentence).hint("ask for the rest in further calls")
         })
     }
 
     /// Fails if the caller sent more parameters than the method takes.
-    pub(super) fn ensure_no_more(mut self) -> Result<(), Refusal> {
+    pub(super) fn ensure_no_more(mut self) -> Result<(), ApiError> {
         match self.given.as_mut().map_or(Ok(None), ParamsSequence::optional_next::<IgnoredAny>) {
             Ok(None) => Ok(()),
-            _ => Err(Refusal::new(ErrorCode::Malformed, "more parameters than this method takes")),
+            _ => Err(ApiError::new(ErrorCode::Malformed, "more parameters than this method takes")),
         }
     }
 
-    pub(super) fn address(&mut self) -> Result<Address, Refusal> {
+    pub(super) fn address(&mut self) -> Result<Address, ApiError> {
         self.required::<AddressArgument>().map(|argument| argument.0)
     }
 
-    pub(super) fn optional_address(&mut self) -> Result<Option<Address>, Refusal> {
+    pub(super) fn optional_address(&mut self) -> Result<Option<Address>, ApiError> {
         Ok(self.optional::<AddressArgument>()?.map(|argument| argument.0))
     }
 
-    pub(super) fn transaction_id(&mut self) -> Result<TransactionId, Refusal> {
+    pub(super) fn transaction_id(&mut self) -> Result<TransactionId, ApiError> {
         self.required::<IdArgument>().map(|id| id.0)
     }
 
-    pub(super) fn exact_number(&mut self) -> Result<u64, Refusal> {
+    pub(super) fn exact_number(&mut self) -> Result<u64, ApiError> {
         self.required::<ExactArgument>().map(|number| number.0)
     }
 
     /// Reads the next parameter as hex-encoded bytes.
-    pub(super) fn bytes(&mut self) -> Result<Vec<u8>, Refusal> {
+    pub(super) fn bytes(&mut self) -> Result<Vec<u8>, ApiError> {
         let parameter = self.next_expected();
         let hex: Option<String> = self.next_given(parameter)?;
         hex.and_then(|hex| hex::decode(hex).ok()).ok_or_else(|| parameter.malformed_error())
     }
 
-    fn next_given<T: DeserializeOwned>(&mut self, parameter: &Parameter) -> Result<Option<T>, Refusal> {
+    fn next_given<T: DeserializeOwned>(&mut self, parameter: &Parameter) -> Result<Option<T>, ApiError> {
         let next = self.given.as_mut().map_or(Ok(None), ParamsSequence::optional_next::<T>);
         next.map_err(|_| parameter.malformed_error())
     }

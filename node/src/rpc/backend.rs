@@ -8,7 +8,7 @@
 //! several nodes can tell which node lags. A node's height decreases only in a reorganisation, which is
 //! reported to subscribers.
 //!
-//! No method administers the node (RPC-2); that is done with `node.toml`, flags and signals. A [`Refusal`]
+//! No method administers the node (RPC-2); that is done with `node.toml`, flags and signals. A [`ApiError`]
 //! never contains a file path or a secret (RPC-6).
 
 use std::ops::RangeInclusive;
@@ -17,10 +17,10 @@ use std::sync::Arc;
 
 use synod_api::catalogue::{Catalogue, CatalogueStatus};
 use synod_api::types::{
-    AccessView, AccountView, ActiveBlocks, BlockReference, BlockView, CallRequest, CallView, CertificateView,
-    CodeView, CommitteeView, Cursor, ErrorCode, EstimateView, Event, EvidenceView, FeesView, HistoryKinds,
-    HistoryPage, LogsFilter, LogsPage, LogsRequest, NonceUsesPage, PeerView, PoolView, ProofView,
-    ReadIndexView, ReadinessView, RecentView, Refusal, RulesView, SolveView, StatusView, StorageView,
+    AccessView, AccountView, ActiveBlocks, ApiError, BlockReference, BlockView, CallRequest, CallView,
+    CertificateView, CodeView, CommitteeView, Cursor, ErrorCode, EstimateView, Event, EvidenceView, FeesView,
+    HistoryKinds, HistoryPage, LogsFilter, LogsPage, LogsRequest, NonceUsesPage, PeerView, PoolView,
+    ProofView, ReadIndexView, ReadinessView, RecentView, RulesView, SolveView, StatusView, StorageView,
     SubmitView, TemplateView, TraceView, TransactionStatusView,
 };
 use synod_ledger::logs::FoundLog;
@@ -178,8 +178,8 @@ pub(crate) fn lowest_stored_height(base: Height) -> Height {
 }
 
 /// Returns the RPC error for a pruned block. `kept` is the height of the oldest stored block.
-pub(crate) fn pruned_block_error(kept: Height) -> Refusal {
-    Refusal::new(
+pub(crate) fn pruned_block_error(kept: Height) -> ApiError {
+    ApiError::new(
         ErrorCode::Pruned,
         format!("{}: this node keeps blocks from height {kept} on", ErrorCode::Pruned.as_str()),
     )
@@ -188,7 +188,7 @@ pub(crate) fn pruned_block_error(kept: Height) -> Refusal {
 }
 
 /// The response of a method that waits for another thread. The work starts at the future's first poll.
-pub(crate) type ResponseFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, Refusal>> + Send + 'a>>;
+pub(crate) type ResponseFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, ApiError>> + Send + 'a>>;
 
 /// All node operations that the RPC server needs. The trait's own methods return the node's settings.
 pub(crate) trait Backend:
@@ -260,37 +260,37 @@ pub(crate) trait BlockApi {
     ///
     /// # Errors
     /// Fails with `not_found` or `pruned` if the node does not have the block.
-    fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, Refusal>;
+    fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, ApiError>;
 
     /// Returns a block in the ledger's own representation.
     ///
     /// # Errors
     /// Fails with `not_found` or `pruned` if the node does not have the block.
-    fn whole_block(&self, reference: BlockReference) -> Result<Arc<Block>, Refusal>;
+    fn whole_block(&self, reference: BlockReference) -> Result<Arc<Block>, ApiError>;
 
     /// Returns a block without its transactions, which spares reading a recent block.
     ///
     /// # Errors
     /// Fails in the same cases as [`Self::whole_block`].
-    fn block_head(&self, reference: BlockReference) -> Result<Block, Refusal>;
+    fn block_head(&self, reference: BlockReference) -> Result<Block, ApiError>;
 
     /// Returns the receipts of a block's transactions, in order. `block` may come from [`Self::block_head`].
     ///
     /// # Errors
     /// Fails with `not_found` if the block is not on the best chain.
-    fn block_receipts(&self, block: &Block) -> Result<SharedReceipts, Refusal>;
+    fn block_receipts(&self, block: &Block) -> Result<SharedReceipts, ApiError>;
 
     /// Returns up to `count` consecutive headers of the best chain, starting at `from`.
     ///
     /// # Errors
     /// Fails with `pruned` if the node no longer has these blocks.
-    fn headers(&self, from: Height, count: u32) -> Result<Vec<[u8; HEADER_LENGTH]>, Refusal>;
+    fn headers(&self, from: Height, count: u32) -> Result<Vec<[u8; HEADER_LENGTH]>, ApiError>;
 
     /// Returns up to `count` of the newest blocks that have transactions. With `below`, returns only lower blocks.
     ///
     /// # Errors
     /// Fails with `busy` if the chain is reorganised meanwhile.
-    fn active_blocks(&self, count: u32, below: Option<Height>) -> Result<ActiveBlocks, Refusal>;
+    fn active_blocks(&self, count: u32, below: Option<Height>) -> Result<ActiveBlocks, ApiError>;
 }
 
 /// The changes of the chain, which subscriptions and filters follow.
@@ -301,7 +301,7 @@ pub(crate) trait EventApi {
     ///
     /// # Errors
     /// Fails with `cursor_too_old` if the cursor's block is unknown.
-    fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal>;
+    fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, ApiError>;
 
     /// Returns events like [`Self::changes`], but on a path that first visits each branch that was abandoned
     /// since the client last read. The client may have learnt of that branch's logs from `eth_getLogs`, and must
@@ -315,7 +315,7 @@ pub(crate) trait EventApi {
         &self,
         query: ChangesQuery,
         visited_branches: &mut u64,
-    ) -> Result<Vec<Event>, Refusal>;
+    ) -> Result<Vec<Event>, ApiError>;
 
     /// Returns the number of branches that reorganisations have abandoned since the node started. Never
     /// blocks.
@@ -335,14 +335,14 @@ pub(crate) trait AccountApi {
     ///
     /// # Errors
     /// Fails with `not_found` for an unknown block, or with `pruned` if the block's state has been pruned.
-    fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, Refusal>;
+    fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, ApiError>;
 
     /// Returns a proof of an account's state, or of its absence, at the chain tip. The proofs of past
     /// committee changes are included only if `with_epochs` is set.
     ///
     /// # Errors
     /// Fails only if the node cannot read its data.
-    fn proof(&self, address: Address, with_epochs: bool) -> Result<ProofView, Refusal>;
+    fn proof(&self, address: Address, with_epochs: bool) -> Result<ProofView, ApiError>;
 }
 
 /// The past transactions of accounts.
@@ -359,7 +359,7 @@ pub(crate) trait HistoryApi {
         cursor: Option<&str>,
         limit: u32,
         kinds: HistoryKinds,
-    ) -> Result<HistoryPage, Refusal>;
+    ) -> Result<HistoryPage, ApiError>;
 
     /// Finds the executed transactions that have used `nonces` of `sender`. `cursor` is the `next_cursor` of the
     /// previous page.
@@ -371,7 +371,7 @@ pub(crate) trait HistoryApi {
         sender: Address,
         nonces: &[u64],
         cursor: Option<&str>,
-    ) -> Result<NonceUsesPage, Refusal>;
+    ) -> Result<NonceUsesPage, ApiError>;
 }
 
 /// Submitted transactions and the mempool.
@@ -391,7 +391,7 @@ pub(crate) trait TransactionApi {
     ///
     /// # Errors
     /// Fails only if the node cannot read its data.
-    fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, Refusal>;
+    fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, ApiError>;
 
     /// Returns true if a pending transaction is very likely to be included within moments.
     fn is_imminent(&self, id: TransactionId) -> bool;
@@ -400,13 +400,13 @@ pub(crate) trait TransactionApi {
     ///
     /// # Errors
     /// Fails only if the node cannot read its data.
-    fn pool(&self, sender: Option<Address>) -> Result<PoolView, Refusal>;
+    fn pool(&self, sender: Option<Address>) -> Result<PoolView, ApiError>;
 
     /// Counts the pending transactions of `sender`, or of all senders, and lists up to `limit` of them.
     ///
     /// # Errors
     /// Fails only if the node cannot read its data.
-    fn pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, Refusal>;
+    fn pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, ApiError>;
 }
 
 /// The pending block: the block that this node would build from its mempool now.
@@ -415,13 +415,13 @@ pub(crate) trait PendingApi {
     ///
     /// # Errors
     /// Fails only if the node cannot read its data.
-    fn pending_block(&self) -> Result<(Block, Vec<Receipt>), Refusal>;
+    fn pending_block(&self) -> Result<(Block, Vec<Receipt>), ApiError>;
 
     /// Returns an account and one of its storage slots in the state after [`Self::pending_block`].
     ///
     /// # Errors
     /// Fails only if the node cannot read its data.
-    fn pending_account(&self, address: Address, slot: B256) -> Result<PendingAccount, Refusal>;
+    fn pending_account(&self, address: Address, slot: B256) -> Result<PendingAccount, ApiError>;
 
     /// Returns the nonce of [`Self::pending_account`] if it is known without executing the pending block.
     /// This is a fast path, because wallets query the nonce before each payment.
@@ -436,13 +436,13 @@ pub(crate) trait ContractApi {
     /// - `not_found` or `pruned` if the node does not have the block's state.
     /// - `insufficient_funds`, `fee_too_low`, `gas_too_low` or `too_large` if the call cannot start.
     /// - `limit_exceeded` if the call takes too long.
-    fn call(&self, simulation: &Simulation) -> Result<CallView, Refusal>;
+    fn call(&self, simulation: &Simulation) -> Result<CallView, ApiError>;
 
     /// Estimates the gas limit that a call needs.
     ///
     /// # Errors
     /// Fails in the same cases as [`Self::call`].
-    fn estimate_gas(&self, simulation: &Simulation) -> Result<EstimateView, Refusal>;
+    fn estimate_gas(&self, simulation: &Simulation) -> Result<EstimateView, ApiError>;
 
     /// Returns the highest gas limit that [`Self::estimate_gas`] tries.
     fn estimate_ceiling(&self, simulation: &Simulation) -> u64;
@@ -451,19 +451,19 @@ pub(crate) trait ContractApi {
     ///
     /// # Errors
     /// Fails in the same cases as [`Self::call`].
-    fn simulate(&self, plan: &Plan, at: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, Refusal>;
+    fn simulate(&self, plan: &Plan, at: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, ApiError>;
 
     /// Returns one page of the contract events that match a request.
     ///
     /// # Errors
     /// Fails with `malformed` if the cursor is invalid.
-    fn logs(&self, request: LogsRequest) -> Result<LogsPage, Refusal>;
+    fn logs(&self, request: LogsRequest) -> Result<LogsPage, ApiError>;
 
     /// Returns an account's code at the given block, or at the chain tip by default.
     ///
     /// # Errors
     /// Fails with `not_found` or `pruned` if the node does not have the block's state.
-    fn code(&self, address: Address, at: Option<BlockReference>) -> Result<CodeView, Refusal>;
+    fn code(&self, address: Address, at: Option<BlockReference>) -> Result<CodeView, ApiError>;
 
     /// Returns a storage slot at the given block, or at the chain tip by default.
     ///
@@ -474,7 +474,7 @@ pub(crate) trait ContractApi {
         address: Address,
         slot: B256,
         at: Option<BlockReference>,
-    ) -> Result<StorageView, Refusal>;
+    ) -> Result<StorageView, ApiError>;
 }
 
 /// Traces of transactions and simulated calls, with each tracer that the RPC uses.
@@ -490,7 +490,7 @@ pub(crate) trait TraceApi:
     /// # Errors
     /// Fails with `not_found` or `pruned` if the node lacks the transaction or its state, or with
     /// `limit_exceeded` if tracing takes too long.
-    fn trace(&self, id: TransactionId) -> Result<TraceView, Refusal>;
+    fn trace(&self, id: TransactionId) -> Result<TraceView, ApiError>;
 }
 
 /// Execution with the tracer `T`. The trait has the type parameter, because a trait object cannot have generic
@@ -500,7 +500,7 @@ pub(crate) trait TraceWith<T: Tracer> {
     ///
     /// # Errors
     /// Fails in the same cases as [`ContractApi::call`].
-    fn execute_with_tracer(&self, what: &Traced, tracer: T) -> Result<(Execution, T), Refusal>;
+    fn execute_with_tracer(&self, what: &Traced, tracer: T) -> Result<(Execution, T), ApiError>;
 
     /// Re-executes a block's transactions, each with a new tracer from `tracer`, and passes the results to
     /// `each` until it returns false.
@@ -512,7 +512,7 @@ pub(crate) trait TraceWith<T: Tracer> {
         block: &Block,
         tracer: &dyn Fn() -> T,
         each: &mut dyn FnMut(TransactionId, Execution, T) -> bool,
-    ) -> Result<(), Refusal>;
+    ) -> Result<(), ApiError>;
 }
 
 /// The committee, its certificates, and the chain rules that it can change.
@@ -524,14 +524,14 @@ pub(crate) trait CommitteeApi {
     ///
     /// # Errors
     /// Fails with `unavailable` under proof of work.
-    fn validators(&self) -> Result<CommitteeView, Refusal>;
+    fn validators(&self) -> Result<CommitteeView, ApiError>;
 
     /// Returns the first finality certificate at or above a block's height, which proves that block final.
     /// Returns the newest certificate if no block is given.
     ///
     /// # Errors
     /// Fails with `unavailable` under proof of work, or with `not_found` if the block is not certified yet.
-    fn certificate(&self, at: Option<BlockReference>) -> Result<CertificateView, Refusal>;
+    fn certificate(&self, at: Option<BlockReference>) -> Result<CertificateView, ApiError>;
 
     /// Returns the encoded finality certificate with the lowest height at or above `height`.
     fn covering_certificate(&self, height: Height) -> Option<Bytes>;
@@ -541,13 +541,13 @@ pub(crate) trait CommitteeApi {
     ///
     /// # Errors
     /// Fails with `unavailable` under proof of work.
-    fn epoch_ends(&self, epochs: std::ops::Range<Epoch>) -> Result<Vec<Bytes>, Refusal>;
+    fn epoch_ends(&self, epochs: std::ops::Range<Epoch>) -> Result<Vec<Bytes>, ApiError>;
 
     /// Returns this node's evidence of faults by committee members.
     ///
     /// # Errors
     /// Fails with `unavailable` under proof of work, or with `internal` if the disk cannot be read.
-    fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal>;
+    fn evidence(&self) -> Result<Vec<EvidenceView>, ApiError>;
 
     /// Returns the lowest height at which a read is linearizable. No higher block was final on any node when
     /// the request arrived.
@@ -568,7 +568,7 @@ pub(crate) trait CommitteeApi {
     ///
     /// # Errors
     /// Fails if the node does not have the block or its state.
-    fn rules(&self, only: Option<Address>, at: Option<BlockReference>) -> Result<RulesView, Refusal>;
+    fn rules(&self, only: Option<Address>, at: Option<BlockReference>) -> Result<RulesView, ApiError>;
 }
 
 /// Work for external miners.
@@ -606,5 +606,5 @@ pub(crate) trait TestNetworkApi {
     fn has_test_controls(&self) -> bool;
 
     /// Performs an operation of the test controls, if the node has them and `secret` is theirs.
-    fn test_operation(&self, secret: B256, operation: Operation) -> Result<(), Refusal>;
+    fn test_operation(&self, secret: B256, operation: Operation) -> Result<(), ApiError>;
 }

@@ -13,7 +13,7 @@ use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
-use synod_api::types::Refusal;
+use synod_api::types::ApiError;
 
 use super::caller::Lane;
 use super::readers::OwnedSeat;
@@ -40,7 +40,7 @@ struct Turn {
 }
 
 /// Runs a batch to its end, on whichever threads its calls acquire. Fails if the batch panics outside a read.
-pub(super) async fn run(mut batch: BatchFuture) -> Result<Option<String>, Refusal> {
+pub(super) async fn run(mut batch: BatchFuture) -> Result<Option<String>, ApiError> {
     let mut next = None;
     loop {
         let (lane, seat) = match next {
@@ -79,10 +79,10 @@ pub(super) fn may_read_here(lane: Lane) -> bool {
 }
 
 /// Runs a read that [`may_read_here`] has allowed. A panic fails only this call, with an internal error.
-pub(super) fn read_here<T>(read: impl FnOnce() -> Result<T, Refusal>) -> Result<T, Refusal> {
+pub(super) fn read_here<T>(read: impl FnOnce() -> Result<T, ApiError>) -> Result<T, ApiError> {
     catch_unwind(AssertUnwindSafe(read)).unwrap_or_else(|_| {
         tracing::error!("an RPC read failed");
-        Err(Refusal::internal())
+        Err(ApiError::internal())
     })
 }
 
@@ -163,6 +163,6 @@ mod tests {
 
     #[test]
     fn a_panic_fails_only_its_read() {
-        assert_eq!(read_here::<()>(|| panic!("on purpose")), Err(Refusal::internal()));
+        assert_eq!(read_here::<()>(|| panic!("on purpose")), Err(ApiError::internal()));
     }
 }

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use jsonrpsee::server::{BoundedSubscriptions, ConnectionId, MethodSink};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 
@@ -102,7 +102,7 @@ impl Caller {
     /// If the budget is full, a single call on a WebSocket waits for the client to read earlier responses. A
     /// call in a batch fails immediately, because the budget may be held by the batch's own responses, which
     /// are not sent until the batch ends.
-    pub(super) async fn ensure_response_capacity(&self) -> Result<(), Refusal> {
+    pub(super) async fn ensure_response_capacity(&self) -> Result<(), ApiError> {
         let time_limit =
             if self.is_in_batch { None } else { self.socket.as_ref().map(|socket| socket.time_limit) };
         let begun = Instant::now();
@@ -117,7 +117,7 @@ impl Caller {
 }
 
 /// Returns the error for a response that does not fit in the caller's memory budget.
-pub(super) fn response_budget_error() -> Refusal {
-    Refusal::new(ErrorCode::Busy, "unread responses have used up this caller's share of the node's memory")
+pub(super) fn response_budget_error() -> ApiError {
+    ApiError::new(ErrorCode::Busy, "unread responses have used up this caller's share of the node's memory")
         .hint("read earlier responses, then call again")
 }

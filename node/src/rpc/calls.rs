@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use hyper::body::Bytes;
 use jsonrpsee::server::{ConnectionId, IdProvider, MethodCallback, Methods, SubscriptionState};
 use jsonrpsee::types::{Extensions, Id, Params, SubscriptionId};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use tokio::sync::SemaphorePermit;
 
 use super::batch_turns;
@@ -57,7 +57,7 @@ pub(super) struct Calls {
 }
 
 /// The decision whether a call may run, with the error to return if it may not.
-pub(super) type Admission = Result<(), Refusal>;
+pub(super) type Admission = Result<(), ApiError>;
 
 impl Calls {
     /// Waits until the caller's rate allows another call.
@@ -74,7 +74,7 @@ impl Calls {
         paced: Admission,
         ticket: Ticket,
     ) -> Option<String> {
-        let internal_error = || Some(message::serialize_error(Id::Null, Refusal::internal()));
+        let internal_error = || Some(message::serialize_error(Id::Null, ApiError::internal()));
         let bytes = message.len();
         let is_batch = message.trim_ascii_start().starts_with(b"[");
         let answering = Box::pin(async move { self.answer_on_this_thread(&message, &caller, paced).await });
@@ -103,7 +103,7 @@ impl Calls {
             Message::One(entry) => self.answer_entry(entry, caller, paced).await?,
             Message::TooMany => {
                 let refusal =
-                    Refusal::new(ErrorCode::LimitExceeded, format!("a batch has at most {most} calls"));
+                    ApiError::new(ErrorCode::LimitExceeded, format!("a batch has at most {most} calls"));
                 message::serialize_error(
                     Id::Null,
                     refusal.hint("split it, or raise rpc.max_batch in node.toml"),
@@ -197,7 +197,7 @@ impl Calls {
 
     /// Runs one RPC call and returns its response. Returns `None` for a subscription request whose handler
     /// has already sent the response, so that it arrives before the first event.
-    async fn call(&self, request: Request<'_>, caller: &Arc<Caller>) -> Result<Option<String>, Refusal> {
+    async fn call(&self, request: Request<'_>, caller: &Arc<Caller>) -> Result<Option<String>, ApiError> {
         let Request { id, method, params } = request;
         let is_offered = self.only.as_ref().is_none_or(|names| names.contains(&&*method));
         if !is_offered {
@@ -225,7 +225,7 @@ impl Calls {
         id: Id<'static>,
         params: Option<&str>,
         caller: &Arc<Caller>,
-    ) -> Result<Option<String>, Refusal> {
+    ) -> Result<Option<String>, ApiError> {
         caller.ensure_response_capacity().await?;
         let params = Params::new(params);
         let most = self.response_bytes;
@@ -259,15 +259,15 @@ impl Calls {
         &self,
         params: &str,
         caller: &'a Caller,
-    ) -> Result<Option<(Permit, Option<SemaphorePermit<'a>>)>, Refusal> {
+    ) -> Result<Option<(Permit, Option<SemaphorePermit<'a>>)>, ApiError> {
         let shape = Shape::of(params.as_bytes());
         if shape.depth > self.limits.json_depth {
-            return Err(Refusal::new(ErrorCode::Malformed, "the parameters are nested too deeply"));
+            return Err(ApiError::new(ErrorCode::Malformed, "the parameters are nested too deeply"));
         }
         if shape.containers > CONTAINERS || shape.values > VALUES {
             let sentence =
                 format!("parameters have at most {CONTAINERS} objects and lists, and {VALUES} values");
-            return Err(Refusal::new(ErrorCode::LimitExceeded, sentence).hint("split the call"));
+            return Err(ApiError::new(ErrorCode::LimitExceeded, sentence).hint("split the call"));
         }
         if shape.containers <= FEW_CONTAINERS && shape.values <= FEW_VALUES {
             return Ok(None);
@@ -281,9 +281,9 @@ impl Calls {
         Ok(Some((self.complex.acquire(&caller.pass.client).await?, turn)))
     }
 
-    fn too_many_subscriptions(&self) -> Refusal {
+    fn too_many_subscriptions(&self) -> ApiError {
         let sentence = format!("a connection has at most {} subscriptions", self.limits.subscriptions);
-        Refusal::new(ErrorCode::LimitExceeded, sentence)
+        ApiError::new(ErrorCode::LimitExceeded, sentence)
             .hint("end some, or raise rpc.max_subscriptions in node.toml")
     }
 }
@@ -326,12 +326,12 @@ fn is_small_response(response: &str, id: &Id<'static>) -> bool {
     excess == 0 || excess <= message::serialize_error(id.clone(), batch_limit_error("")).len()
 }
 
-fn batch_limit_error(reason: &str) -> Refusal {
-    Refusal::new(ErrorCode::LimitExceeded, reason).hint("send this call in another batch")
+fn batch_limit_error(reason: &str) -> ApiError {
+    ApiError::new(ErrorCode::LimitExceeded, reason).hint("send this call in another batch")
 }
 
-fn websocket_required_error() -> Refusal {
-    Refusal::new(ErrorCode::MethodNotFound, "notifications not supported over HTTP")
+fn websocket_required_error() -> ApiError {
+    ApiError::new(ErrorCode::MethodNotFound, "notifications not supported over HTTP")
         .hint("subscribe over WebSocket, on the same port")
 }
 

@@ -2,7 +2,7 @@
 
 use synod_api::catalogue::ContractState;
 use synod_api::types::{
-    BlockReference, CallRequest, CallView, ErrorCode, MAX_IMPLEMENTATIONS, Refusal, precompile_name,
+    ApiError, BlockReference, CallRequest, CallView, ErrorCode, MAX_IMPLEMENTATIONS, precompile_name,
 };
 use synod_types::{Address, B256, Bytes, ForkName};
 use synod_vm::fork::Fork;
@@ -17,7 +17,7 @@ pub(super) async fn contract(mut call: Call<'_>) -> Answer {
     let implementations: Vec<Address> = call.arguments.optional()?.unwrap_or_default();
     if implementations.len() > MAX_IMPLEMENTATIONS {
         let sentence = format!("a call has at most {MAX_IMPLEMENTATIONS} implementations");
-        return Err(Refusal::new(ErrorCode::Malformed, sentence));
+        return Err(ApiError::new(ErrorCode::Malformed, sentence));
     }
     call.execute(move |backend| {
         let mut view = backend.catalogue().identify_with_implementations(
@@ -46,7 +46,7 @@ pub(super) async fn status(call: Call<'_>) -> Answer {
 pub(super) async fn declarations(mut call: Call<'_>) -> Answer {
     let selector: Bytes = call.arguments.required()?;
     if ![4, 32].contains(&selector.len()) {
-        return Err(Refusal::new(
+        return Err(ApiError::new(
             ErrorCode::Malformed,
             "a selector has 4 bytes, and an event's topic has 32",
         ));
@@ -60,17 +60,17 @@ struct StateAt<'a> {
 }
 
 impl ContractState for StateAt<'_> {
-    type Error = Refusal;
+    type Error = ApiError;
 
-    fn code(&self, address: Address) -> Result<Bytes, Refusal> {
+    fn code(&self, address: Address) -> Result<Bytes, ApiError> {
         Ok(self.backend.code(address, Some(self.at))?.code)
     }
 
-    fn storage(&self, address: Address, slot: B256) -> Result<B256, Refusal> {
+    fn storage(&self, address: Address, slot: B256) -> Result<B256, ApiError> {
         Ok(self.backend.storage(address, slot, Some(self.at))?.value)
     }
 
-    fn call(&self, call: CallRequest) -> Result<CallView, Refusal> {
+    fn call(&self, call: CallRequest) -> Result<CallView, ApiError> {
         self.backend.call(&Simulation { call, at: Some(self.at), ..Simulation::default() })
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use alloy_primitives::hex::encode_prefixed;
-use synod_api::types::{ErrorCode, InclusionView, NonceUsesPage, Refusal};
+use synod_api::types::{ApiError, ErrorCode, InclusionView, NonceUsesPage};
 use synod_types::codec::TRANSACTION_LIMIT;
 use synod_types::{Height, Transaction};
 
@@ -52,7 +52,7 @@ pub(super) async fn history(mut call: Call<'_>) -> Answer {
     let limit = call.arguments.next_count()?;
     let kinds = call.arguments.optional()?.unwrap_or_default();
     if cursor.as_ref().is_some_and(|cursor| cursor.len() > 256) {
-        return Err(Refusal::new(ErrorCode::Malformed, "the cursor was not issued by this node"));
+        return Err(ApiError::new(ErrorCode::Malformed, "the cursor was not issued by this node"));
     }
     call.read(move |backend| backend.history(address, cursor.as_deref(), limit, kinds)).await
 }
@@ -63,7 +63,7 @@ pub(super) async fn nonce_uses(mut call: Call<'_>) -> Answer {
     let cursor: Option<String> = call.arguments.optional()?;
     if nonces.len() > NonceUsesPage::MAX_NONCES {
         let message = format!("a request may name at most {} nonces", NonceUsesPage::MAX_NONCES);
-        return Err(Refusal::new(ErrorCode::LimitExceeded, message).hint("split the request"));
+        return Err(ApiError::new(ErrorCode::LimitExceeded, message).hint("split the request"));
     }
     call.read(move |backend| backend.nonce_uses(sender, &nonces, cursor.as_deref())).await
 }
@@ -108,7 +108,7 @@ pub(super) async fn inclusion(mut call: Call<'_>) -> Answer {
         let block = backend.whole_block(reference)?;
         let receipts = backend.block_receipts(&block)?;
         if receipts.len() != block.transactions.len() {
-            return Err(Refusal::new(ErrorCode::NotFound, "this node does not have the block's receipts"));
+            return Err(ApiError::new(ErrorCode::NotFound, "this node does not have the block's receipts"));
         }
         Ok(InclusionView::new(&block, &receipts, indexes, backend.covering_certificate(block.height())))
     })
@@ -125,8 +125,8 @@ pub(super) async fn submit(mut call: Call<'_>) -> Answer {
     let steps = call.into_steps()?;
     if bytes.len() > TRANSACTION_LIMIT {
         let sentence = format!("a transaction is at most {TRANSACTION_LIMIT} bytes");
-        return Err(Refusal::new(ErrorCode::TooLarge, sentence));
+        return Err(ApiError::new(ErrorCode::TooLarge, sentence));
     }
-    let transaction = Transaction::from_bytes(&bytes).map_err(|error| Refusal::from(&error))?;
+    let transaction = Transaction::from_bytes(&bytes).map_err(|error| ApiError::from(&error))?;
     steps.submit(transaction, bytes.len()).await.map(|view| json(&view))
 }

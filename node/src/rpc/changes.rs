@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use synod_api::types::{Cursor, ErrorCode, Refusal};
+use synod_api::types::{ApiError, Cursor, ErrorCode};
 use synod_types::{BlockHash, Height};
 
 /// A tree of blocks with one best chain.
@@ -35,7 +35,7 @@ pub struct Step {
 ///
 /// # Errors
 /// Fails with `cursor_too_old` if the cursor's block, or a block on the way to the fork point, is not stored.
-pub fn steps(tree: &impl BlockTree, after: Cursor, end: Height, limit: usize) -> Result<Vec<Step>, Refusal> {
+pub fn steps(tree: &impl BlockTree, after: Cursor, end: Height, limit: usize) -> Result<Vec<Step>, ApiError> {
     let mut steps = Vec::new();
     let mut view = after;
     while steps.len() < limit && (view.height > end || tree.best_at(view.height) != Some(view.hash)) {
@@ -64,7 +64,7 @@ pub(crate) fn steps_to(
     tip: Cursor,
     max_depth: usize,
     limit: usize,
-) -> Result<Vec<Step>, Refusal> {
+) -> Result<Vec<Step>, ApiError> {
     let mut blocks = BTreeMap::new();
     let mut block = tip;
     while tree.best_at(block.height) != Some(block.hash) {
@@ -97,7 +97,7 @@ impl<T: BlockTree> BlockTree for SideBranch<'_, T> {
     }
 }
 
-fn step_down(tree: &impl BlockTree, view: Cursor) -> Result<Cursor, Refusal> {
+fn step_down(tree: &impl BlockTree, view: Cursor) -> Result<Cursor, ApiError> {
     let (height, parent) = tree
         .parent(view.hash)
         .filter(|(height, _)| *height == view.height)
@@ -107,13 +107,16 @@ fn step_down(tree: &impl BlockTree, view: Cursor) -> Result<Cursor, Refusal> {
 }
 
 /// Returns the error for a request that a concurrent reorganisation has invalidated.
-pub(crate) fn chain_changed_error() -> Refusal {
-    Refusal::new(ErrorCode::Busy, "the chain changed during the request").hint("try again")
+pub(crate) fn chain_changed_error() -> ApiError {
+    ApiError::new(ErrorCode::Busy, "the chain changed during the request").hint("try again")
 }
 
-fn cursor_too_old_error() -> Refusal {
-    Refusal::new(ErrorCode::CursorTooOld, "this node does not know the cursor's block, or no longer keeps it")
-        .hint("subscribe without a cursor, and read the blocks between by height")
+fn cursor_too_old_error() -> ApiError {
+    ApiError::new(
+        ErrorCode::CursorTooOld,
+        "this node does not know the cursor's block, or no longer keeps it",
+    )
+    .hint("subscribe without a cursor, and read the blocks between by height")
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use jsonrpsee::server::StopHandle;
 use jsonrpsee::types::{Extensions, Params};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
-use synod_api::types::{ErrorCode, Refusal, SubmitView};
+use synod_api::types::{ApiError, ErrorCode, SubmitView};
 use synod_types::Transaction;
 
 use super::arguments::Arguments;
@@ -75,7 +75,7 @@ impl Context {
 }
 
 /// The result of an RPC method: serialised JSON or an error.
-pub(super) type Answer = Result<Box<RawValue>, Refusal>;
+pub(super) type Answer = Result<Box<RawValue>, ApiError>;
 
 /// Serialises an RPC result as JSON.
 pub(super) fn json<T: Serialize>(view: &T) -> Box<RawValue> {
@@ -94,8 +94,8 @@ pub(super) fn json_within<T: Serialize>(view: &T, most: usize) -> Answer {
 pub(super) const RAISE_RESPONSE_LIMIT: &str =
     "the node's operator can raise rpc.max_response_size in node.toml";
 
-pub(super) fn response_too_large_error(most: usize) -> Refusal {
-    Refusal::new(
+pub(super) fn response_too_large_error(most: usize) -> ApiError {
+    ApiError::new(
         ErrorCode::LimitExceeded,
         format!("Response is too big: a response has at most {most} bytes; {RAISE_RESPONSE_LIMIT}"),
     )
@@ -129,7 +129,7 @@ impl io::Write for Bounded {
 /// the thread pool's code is compiled only once.
 type Reading = Box<dyn FnOnce(&dyn Backend, usize) -> Answer + Send>;
 
-fn as_json<T: Serialize>(read: impl FnOnce(&dyn Backend) -> Result<T, Refusal> + Send + 'static) -> Reading {
+fn as_json<T: Serialize>(read: impl FnOnce(&dyn Backend) -> Result<T, ApiError> + Send + 'static) -> Reading {
     Box::new(move |backend, most| json_within(&read(backend)?, most))
 }
 
@@ -146,9 +146,9 @@ impl<'a> Call<'a> {
         params: &'a Params<'_>,
         context: &'a Context,
         extensions: &'a Extensions,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, ApiError> {
         let arguments = Arguments::parse(params, method.parameters)?;
-        Ok(Self { arguments, context, caller: extensions.get().ok_or_else(Refusal::internal)? })
+        Ok(Self { arguments, context, caller: extensions.get().ok_or_else(ApiError::internal)? })
     }
 
     /// Returns the shared state of Ethereum filters and subscriptions.
@@ -181,7 +181,7 @@ impl<'a> Call<'a> {
 
     /// Fails if the call has surplus parameters, and otherwise returns the RPC server's shared state. Used by
     /// RPC methods that need no worker thread.
-    pub(super) fn into_context(self) -> Result<&'a Context, Refusal> {
+    pub(super) fn into_context(self) -> Result<&'a Context, ApiError> {
         self.arguments.ensure_no_more().map(|()| self.context)
     }
 
@@ -189,7 +189,7 @@ impl<'a> Call<'a> {
     pub(super) fn execute<T, F>(self, execute: F) -> impl Future<Output = Answer>
     where
         T: Serialize,
-        F: FnOnce(&dyn Backend) -> Result<T, Refusal> + Send + 'static,
+        F: FnOnce(&dyn Backend) -> Result<T, ApiError> + Send + 'static,
     {
         self.respond_on_lane(Lane::Executions, as_json(execute))
     }
@@ -198,7 +198,7 @@ impl<'a> Call<'a> {
     pub(super) fn look_up<T, F>(self, look: F) -> impl Future<Output = Answer>
     where
         T: Serialize,
-        F: FnOnce(&dyn Backend) -> Result<T, Refusal> + Send + 'static,
+        F: FnOnce(&dyn Backend) -> Result<T, ApiError> + Send + 'static,
     {
         self.respond_on_lane(Lane::LookUps, as_json(look))
     }
@@ -207,7 +207,7 @@ impl<'a> Call<'a> {
     pub(super) fn read<T, F>(self, read: F) -> impl Future<Output = Answer>
     where
         T: Serialize,
-        F: FnOnce(&dyn Backend) -> Result<T, Refusal> + Send + 'static,
+        F: FnOnce(&dyn Backend) -> Result<T, ApiError> + Send + 'static,
     {
         self.respond_on_lane(Lane::Reads, as_json(read))
     }
@@ -221,7 +221,7 @@ impl<'a> Call<'a> {
 
     /// Fails if the call has surplus parameters, and otherwise returns a handle with which an RPC method can
     /// run several backend reads on the worker threads.
-    pub(super) fn into_steps(self) -> Result<Steps<'a>, Refusal> {
+    pub(super) fn into_steps(self) -> Result<Steps<'a>, ApiError> {
         let Self { arguments, context, caller } = self;
         arguments.ensure_no_more().map(|()| Steps { context, caller })
     }
@@ -250,7 +250,11 @@ impl Steps<'_> {
 
     /// Submits a transaction that names its sender. It uses the recovery pool only to stay behind the
     /// connection's earlier transactions.
-    pub(super) async fn submit(&self, transaction: Transaction, bytes: usize) -> Result<SubmitView, Refusal> {
+    pub(super) async fn submit(
+        &self,
+        transaction: Transaction,
+        bytes: usize,
+    ) -> Result<SubmitView, ApiError> {
         let submission = Arc::clone(&self.context.backend).submit(transaction);
         if self.caller.submissions.is_idle() {
             return submission.await;
@@ -264,16 +268,16 @@ impl Steps<'_> {
         &self,
         bytes: usize,
         prepare: Preparation,
-    ) -> Result<SubmitView, Refusal> {
+    ) -> Result<SubmitView, ApiError> {
         let Self { context, caller } = *self;
         context.recovery.submit(&caller.pass.client, &caller.submissions, bytes, prepare).await
     }
 
     /// Runs the backend query `read` on the thread pool that `lane` selects.
-    pub(super) async fn run_on<T, F>(&self, lane: Lane, read: F) -> Result<T, Refusal>
+    pub(super) async fn run_on<T, F>(&self, lane: Lane, read: F) -> Result<T, ApiError>
     where
         T: Send + 'static,
-        F: FnOnce(&dyn Backend) -> Result<T, Refusal> + Send + 'static,
+        F: FnOnce(&dyn Backend) -> Result<T, ApiError> + Send + 'static,
     {
         let turn = self.caller.acquire_call_permit(lane).await;
         let Some(seat) = self.wait_for_thread(lane, turn.is_some()).await? else {
@@ -287,7 +291,7 @@ impl Steps<'_> {
     ///
     /// The caller's memory budget for responses is checked before waiting for a thread, and again afterwards.
     /// Other calls of the same caller may have filled the budget during the wait.
-    async fn wait_for_thread(&self, lane: Lane, has_turn: bool) -> Result<Option<Seat<'_>>, Refusal> {
+    async fn wait_for_thread(&self, lane: Lane, has_turn: bool) -> Result<Option<Seat<'_>>, ApiError> {
         let Self { context, caller } = *self;
         loop {
             caller.ensure_response_capacity().await?;

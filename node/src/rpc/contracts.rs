@@ -1,7 +1,7 @@
 //! The handlers of the `synod_` methods for contracts. Methods that execute code have their own thread pool,
 //! so they never delay other reads.
 
-use synod_api::types::{AuthorizationView, BlockReference, ErrorCode, LogsFilter, LogsRequest, Refusal};
+use synod_api::types::{ApiError, AuthorizationView, BlockReference, ErrorCode, LogsFilter, LogsRequest};
 use synod_ledger::overrides::{BlockOverride, Overrides};
 use synod_types::Address;
 use synod_vm::fork::OSAKA;
@@ -55,7 +55,7 @@ pub(super) async fn authorizations(mut call: Call<'_>) -> Answer {
     call.execute(move |backend| {
         let view = backend.transaction(id)?;
         if view.transaction.is_none() {
-            return Err(Refusal::new(ErrorCode::NotFound, "this node does not know the transaction"));
+            return Err(ApiError::new(ErrorCode::NotFound, "this node does not know the transaction"));
         }
         Ok(AuthorizationView::list(&view, |account, height| {
             let code = backend.code(account, Some(BlockReference::Height(height))).ok()?.code;
@@ -69,7 +69,7 @@ pub(super) async fn logs(mut call: Call<'_>) -> Answer {
     let request: LogsRequest = call.arguments.required()?;
     check_filter_limits(&request.filter, call.limits().filter_values)?;
     if request.cursor.as_ref().is_some_and(|cursor| cursor.len() > 64) {
-        return Err(Refusal::new(ErrorCode::Malformed, "the cursor was not issued by this node"));
+        return Err(ApiError::new(ErrorCode::Malformed, "the cursor was not issued by this node"));
     }
     call.read(move |backend| backend.logs(request)).await
 }
@@ -88,9 +88,9 @@ pub(super) async fn storage(mut call: Call<'_>) -> Answer {
 }
 
 /// Rejects a log filter with too many topics, or with more than `most` addresses or values for one topic.
-pub(super) fn check_filter_limits(filter: &LogsFilter, most: usize) -> Result<(), Refusal> {
+pub(super) fn check_filter_limits(filter: &LogsFilter, most: usize) -> Result<(), ApiError> {
     if filter.topics.len() > TOPICS {
-        return Err(Refusal::new(ErrorCode::Malformed, "an event has at most 4 topics"));
+        return Err(ApiError::new(ErrorCode::Malformed, "an event has at most 4 topics"));
     }
     let longest = filter.topics.iter().map(Vec::len).chain([filter.addresses.len()]).max().unwrap_or(0);
     if longest > most {
@@ -101,8 +101,8 @@ pub(super) fn check_filter_limits(filter: &LogsFilter, most: usize) -> Result<()
     Ok(())
 }
 
-pub(super) fn too_many_values_error(sentence: String) -> Refusal {
-    Refusal::new(ErrorCode::LimitExceeded, sentence)
+pub(super) fn too_many_values_error(sentence: String) -> ApiError {
+    ApiError::new(ErrorCode::LimitExceeded, sentence)
         .hint("split it, or raise rpc.max_filter_values in node.toml")
 }
 

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
-use synod_api::types::{ConsoleOutput, ErrorCode, FailedCallView, FailedCallsPage, Refusal};
+use synod_api::types::{ApiError, ConsoleOutput, ErrorCode, FailedCallView, FailedCallsPage};
 use synod_types::Bytes;
 use synod_vm::tracer::Accessed;
 
@@ -47,7 +47,7 @@ pub(super) async fn poll(mut call: Call<'_>) -> Answer {
     call.look_up(move |backend| {
         let status = backend.status();
         if !status.testnet {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::Unavailable,
                 "only a test network's node records failed calls",
             ));
@@ -83,7 +83,7 @@ impl FailedCalls {
         method: &str,
         backend: &dyn Backend,
         simulation: &Simulation,
-        refusal: &Refusal,
+        refusal: &ApiError,
     ) {
         if self.is_recording() {
             let call = describe_failure(method, backend, simulation, refusal);
@@ -148,7 +148,7 @@ fn describe_failure(
     method: &str,
     backend: &dyn Backend,
     simulation: &Simulation,
-    refusal: &Refusal,
+    refusal: &ApiError,
 ) -> FailedCallView {
     let rejected = FailedCallView {
         method: method.to_owned(),

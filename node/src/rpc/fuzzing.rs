@@ -4,7 +4,7 @@
 use std::hint::black_box;
 
 use jsonrpsee::types::{ErrorCode, Params};
-use synod_api::types::{BlockReference, Refusal};
+use synod_api::types::{ApiError, BlockReference};
 
 use super::arguments::{Arguments, Parameter};
 pub use super::ethereum::fuzzing::*;
@@ -39,7 +39,7 @@ pub fn nesting_depth(bytes: &[u8]) -> usize {
 /// Parses one parameter of each native kind: an address, a transaction ID, a number, bytes, a block and a
 /// count.
 #[inline]
-pub fn native_parameters(json: &str) -> Result<(), Refusal> {
+pub fn native_parameters(json: &str) -> Result<(), ApiError> {
     const ANY: Parameter = Parameter::new("parameter", "valid");
     const EXPECTED: &[Parameter] = &[ANY, ANY, ANY, ANY, ANY, Parameter::count("count", 1_000, Some(50))];
     let params = Params::new(Some(json));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 
 use super::context::{Answer, Call, json};
 
@@ -27,7 +27,7 @@ pub(super) async fn template(mut call: Call<'_>) -> Answer {
         answer = tokio::time::timeout(LONG_POLL_TIMEOUT, asking) => answer,
         () = context.stop.clone().shutdown() => return Err(stopping_error()),
     };
-    answer.unwrap_or_else(|_| Err(Refusal::internal())).map(|view| json(&view))
+    answer.unwrap_or_else(|_| Err(ApiError::internal())).map(|view| json(&view))
 }
 
 pub(super) async fn solve(mut call: Call<'_>) -> Answer {
@@ -40,21 +40,21 @@ pub(super) async fn solve(mut call: Call<'_>) -> Answer {
     context.backend.solve(template_id, extra_nonce, time, nonce).await.map(|view| json(&view))
 }
 
-fn check_template_id(id: &str) -> Result<(), Refusal> {
+fn check_template_id(id: &str) -> Result<(), ApiError> {
     if id.len() > 128 {
-        return Err(Refusal::new(ErrorCode::Malformed, "no template has such an id"));
+        return Err(ApiError::new(ErrorCode::Malformed, "no template has such an id"));
     }
     Ok(())
 }
 
-fn too_many_miners(limit: usize) -> Refusal {
+fn too_many_miners(limit: usize) -> ApiError {
     let message = format!(
         "too many miners are waiting for templates: at most {limit} may, and a remote caller gets at most half"
     );
-    Refusal::new(ErrorCode::Busy, message)
+    ApiError::new(ErrorCode::Busy, message)
         .hint("request work without wait_for_change_of, or use another node")
 }
 
-fn stopping_error() -> Refusal {
-    Refusal::new(ErrorCode::Unavailable, "the node is stopping").hint("ask another node, or this one later")
+fn stopping_error() -> ApiError {
+    ApiError::new(ErrorCode::Unavailable, "the node is stopping").hint("ask another node, or this one later")
 }

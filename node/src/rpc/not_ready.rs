@@ -7,7 +7,7 @@ use alloy_primitives::{U64, keccak256};
 use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::RpcModule;
 use jsonrpsee::types::{ErrorObjectOwned, Params};
-use synod_api::types::{ErrorCode, PeerView, Refusal, StatusView};
+use synod_api::types::{ApiError, ErrorCode, PeerView, StatusView};
 use synod_types::{Address, Genesis, Height};
 
 use super::arguments::Arguments;
@@ -74,7 +74,7 @@ impl Context {
             "web3_clientVersion" => json(&client_name(&node.status())),
             "web3_sha3" => json(&keccak256(arguments.as_mut().map_err(|refusal| refusal.clone())?.bytes()?)),
             _ => {
-                return Err(Refusal::new(
+                return Err(ApiError::new(
                     ErrorCode::NotReady,
                     format!("the node is not ready: {}", node.reason()),
                 )

@@ -11,7 +11,7 @@ use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::RpcModule;
 use jsonrpsee::types::Params;
 use serde::{Deserialize, Serialize};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_types::Height;
 
 use super::arguments::{Arguments, Parameter};
@@ -24,7 +24,7 @@ pub(crate) trait Orders: Send + Sync + 'static {
     fn payload_bytes(&self) -> usize;
     /// Submits opaque benchmark messages to consensus, and returns the block height at which they became
     /// final.
-    fn order(&self, bytes: Bytes) -> impl Future<Output = Result<Height, Refusal>> + Send;
+    fn order(&self, bytes: Bytes) -> impl Future<Output = Result<Height, ApiError>> + Send;
     /// Returns the member's benchmark statistics.
     fn figures(&self) -> OrderedView;
 }
@@ -71,14 +71,14 @@ pub(super) fn register<O: Orders>(orders: Arc<O>) -> Result<RpcModule<O>, Regist
     Ok(module)
 }
 
-fn parse_payloads(params: &Params<'_>, length: usize) -> Result<Bytes, Refusal> {
+fn parse_payloads(params: &Params<'_>, length: usize) -> Result<Bytes, ApiError> {
     const PAYLOADS: Parameter = Parameter::new("payloads", "bytes: 0x and hex digits");
     let mut arguments = Arguments::parse(params, &[PAYLOADS])?;
     let bytes = arguments.bytes()?;
     arguments.ensure_no_more()?;
     if bytes.is_empty() || !bytes.len().is_multiple_of(length) {
         let sentence = format!("the data must be one or more payloads of {length} bytes each");
-        return Err(Refusal::new(ErrorCode::Malformed, sentence));
+        return Err(ApiError::new(ErrorCode::Malformed, sentence));
     }
     Ok(bytes.into())
 }

@@ -2,7 +2,7 @@
 
 use std::any::Any;
 
-use synod_api::types::Refusal;
+use synod_api::types::ApiError;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -43,7 +43,7 @@ impl Readers {
     /// Waits for a free reader thread, or fails with `busy` if too many calls are already waiting. `has_turn`
     /// marks a call that already counts against its WebSocket's own concurrency limit. Such a call is exempt
     /// from the limit on waiting calls.
-    pub(super) async fn acquire_thread(&self, client: &Client, has_turn: bool) -> Result<Seat<'_>, Refusal> {
+    pub(super) async fn acquire_thread(&self, client: &Client, has_turn: bool) -> Result<Seat<'_>, ApiError> {
         let place = (!has_turn).then(|| self.queue.try_acquire()).transpose().map_err(|_| busy())?;
         let permit = self.seats.acquire(client).await?;
         Ok(Seat { seat: OwnedSeat { runtime: self.runtime.clone(), permit }, _place: place })
@@ -51,15 +51,15 @@ impl Readers {
 }
 
 /// A read whose closure and result types are hidden, so that tokio's task code is compiled only once.
-type BoxedRead = Box<dyn FnOnce() -> Result<BoxedValue, Refusal> + Send>;
+type BoxedRead = Box<dyn FnOnce() -> Result<BoxedValue, ApiError> + Send>;
 type BoxedValue = Box<dyn Any + Send>;
 
 impl Seat<'_> {
     /// Runs `read` like [`OwnedSeat::run`].
-    pub(super) async fn run<T, F>(self, read: F) -> Result<T, Refusal>
+    pub(super) async fn run<T, F>(self, read: F) -> Result<T, ApiError>
     where
         T: Send + 'static,
-        F: FnOnce() -> Result<T, Refusal> + Send + 'static,
+        F: FnOnce() -> Result<T, ApiError> + Send + 'static,
     {
         let Self { seat, _place } = self;
         seat.run(read).await
@@ -72,17 +72,17 @@ impl Seat<'_> {
 
 impl OwnedSeat {
     /// Runs `read` on a blocking thread. A panic fails only this call, with an internal error.
-    pub(super) async fn run<T, F>(self, read: F) -> Result<T, Refusal>
+    pub(super) async fn run<T, F>(self, read: F) -> Result<T, ApiError>
     where
         T: Send + 'static,
-        F: FnOnce() -> Result<T, Refusal> + Send + 'static,
+        F: FnOnce() -> Result<T, ApiError> + Send + 'static,
     {
         let read: BoxedRead = Box::new(move || read().map(|value| Box::new(value) as BoxedValue));
         let value = self.run_boxed(read).await?;
         Ok(*value.downcast::<T>().expect("the read returned a value of this type"))
     }
 
-    async fn run_boxed(self, read: BoxedRead) -> Result<BoxedValue, Refusal> {
+    async fn run_boxed(self, read: BoxedRead) -> Result<BoxedValue, ApiError> {
         let Self { runtime, permit } = self;
         let reading = runtime.spawn_blocking(move || {
             let answer = read();
@@ -93,7 +93,7 @@ impl OwnedSeat {
             Ok(answer) => answer,
             Err(error) => {
                 tracing::error!(%error, "an RPC read failed");
-                Err(Refusal::internal())
+                Err(ApiError::internal())
             }
         }
     }
@@ -113,8 +113,8 @@ mod tests {
     impl Readers {
         async fn run(
             &self,
-            read: impl FnOnce() -> Result<u8, Refusal> + Send + 'static,
-        ) -> Result<u8, Refusal> {
+            read: impl FnOnce() -> Result<u8, ApiError> + Send + 'static,
+        ) -> Result<u8, ApiError> {
             self.acquire_thread(&Client::Named("one".into()), false).await?.run(read).await
         }
     }
@@ -145,7 +145,7 @@ mod tests {
         assert_eq!(readers.run(|| Ok(3)).await.unwrap_err().code, ErrorCode::Busy);
         drop(release);
         assert_eq!((first.await.unwrap(), second.await.unwrap()), (Ok(1), Ok(2)));
-        let panicked = readers.run(|| -> Result<u8, Refusal> { panic!("on purpose") }).await;
+        let panicked = readers.run(|| -> Result<u8, ApiError> { panic!("on purpose") }).await;
         assert_eq!(panicked.unwrap_err().code, ErrorCode::Internal);
         assert_eq!(readers.run(|| Ok(4)).await, Ok(4));
     }

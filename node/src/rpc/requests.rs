@@ -16,7 +16,7 @@ use hyper::header::{self, HeaderMap, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
 use jsonrpsee::server::http::{content_type_is_json, response};
 use jsonrpsee::server::{HttpBody, HttpRequest, HttpResponse};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use tokio::sync::Semaphore;
 
 use super::json_shape::Shape;
@@ -92,7 +92,7 @@ impl RequestChecks {
             return Checked::Upgrade(pass, Box::new(request.map(HttpBody::new)));
         }
         if request.method() != Method::POST {
-            let refusal = Refusal::new(ErrorCode::Malformed, "JSON-RPC calls use POST")
+            let refusal = ApiError::new(ErrorCode::Malformed, "JSON-RPC calls use POST")
                 .hint("to open the explorer page in a browser, use web.listen, port 9100 by default");
             return Checked::Answer(error_response(StatusCode::METHOD_NOT_ALLOWED, &refusal));
         }
@@ -108,7 +108,7 @@ impl RequestChecks {
                 Checked::Answer(*answer)
             }
             Err(_) => {
-                let refusal = Refusal::new(ErrorCode::LimitExceeded, "the request's body came too slowly");
+                let refusal = ApiError::new(ErrorCode::LimitExceeded, "the request's body came too slowly");
                 Checked::Answer(error_response(StatusCode::REQUEST_TIMEOUT, &refusal))
             }
         }
@@ -128,7 +128,7 @@ impl RequestChecks {
         if connection.claim_or_wait(&pass.client).await {
             return Ok(pass);
         }
-        let refusal = Refusal::new(ErrorCode::Busy, "too many open connections from this caller")
+        let refusal = ApiError::new(ErrorCode::Busy, "too many open connections from this caller")
             .hint("close some, or send the calls as a batch");
         Err(Box::new(error_response(StatusCode::TOO_MANY_REQUESTS, &refusal)))
     }
@@ -177,7 +177,7 @@ impl RequestChecks {
         let headers = request.headers();
         let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
         if !self.config.is_allowed_host(host) {
-            let refusal = Refusal::new(
+            let refusal = ApiError::new(
                 ErrorCode::Unavailable,
                 "the request's Host is not a name of this server",
             )
@@ -190,7 +190,7 @@ impl RequestChecks {
         if let Some(origin) = headers.get(header::ORIGIN) {
             if !self.config.is_allowed_origin(origin.as_bytes(), host) {
                 let refusal =
-                    Refusal::new(ErrorCode::Unavailable, "pages of this origin may not call the node")
+                    ApiError::new(ErrorCode::Unavailable, "pages of this origin may not call the node")
                         .hint("name the origin in rpc.cors in the node's node.toml, and restart the node");
                 return Err(Box::new(error_response(StatusCode::FORBIDDEN, &refusal)));
             }
@@ -247,8 +247,8 @@ fn declared_length(headers: &HeaderMap) -> Option<u64> {
 
 /// Returns the error for a caller that has exceeded its rate limit so far that its call would have to wait
 /// too long.
-pub(super) fn rate_limit_error() -> Refusal {
-    Refusal::new(ErrorCode::LimitExceeded, "too many requests from this caller")
+pub(super) fn rate_limit_error() -> ApiError {
+    ApiError::new(ErrorCode::LimitExceeded, "too many requests from this caller")
         .hint("slow down")
         .details(serde_json::json!({ "rate_limited": true }))
 }
@@ -260,13 +260,13 @@ fn is_upgrade(headers: &HeaderMap) -> bool {
 
 fn too_large_response(limit: usize) -> Box<HttpResponse> {
     let refusal =
-        Refusal::new(ErrorCode::LimitExceeded, format!("a request's body is at most {limit} bytes"));
+        ApiError::new(ErrorCode::LimitExceeded, format!("a request's body is at most {limit} bytes"));
     Box::new(error_response(StatusCode::PAYLOAD_TOO_LARGE, &refusal))
 }
 
 /// Builds the HTTP 401 response, which is identical for a missing, a wrong and a revoked token.
 fn unauthorized() -> Box<HttpResponse> {
-    let refusal = Refusal::new(ErrorCode::Unauthorized, "this node demands a valid token")
+    let refusal = ApiError::new(ErrorCode::Unauthorized, "this node demands a valid token")
         .hint("send it as `Authorization: Bearer TOKEN`, or as the password of Basic authentication");
     let mut response = error_response(StatusCode::UNAUTHORIZED, &refusal);
     tokens::add_challenge_headers(response.headers_mut());
@@ -275,12 +275,12 @@ fn unauthorized() -> Box<HttpResponse> {
 
 fn busy_response() -> Box<HttpResponse> {
     let refusal =
-        Refusal::new(ErrorCode::Busy, "the node is receiving too many requests").hint("try again shortly");
+        ApiError::new(ErrorCode::Busy, "the node is receiving too many requests").hint("try again shortly");
     Box::new(error_response(StatusCode::SERVICE_UNAVAILABLE, &refusal))
 }
 
 fn bad_request_response(sentence: &str) -> Box<HttpResponse> {
-    Box::new(error_response(StatusCode::BAD_REQUEST, &Refusal::new(ErrorCode::Malformed, sentence)))
+    Box::new(error_response(StatusCode::BAD_REQUEST, &ApiError::new(ErrorCode::Malformed, sentence)))
 }
 
 fn preflight() -> HttpResponse {
@@ -297,7 +297,7 @@ fn preflight() -> HttpResponse {
 }
 
 /// Builds an HTTP response with a JSON-RPC error. Its id is null, because the request was not parsed.
-pub(super) fn error_response(status: StatusCode, refusal: &Refusal) -> HttpResponse {
+pub(super) fn error_response(status: StatusCode, refusal: &ApiError) -> HttpResponse {
     let error = serde_json::json!({
         "jsonrpc": "2.0", "id": null,
         "error": { "code": refusal.code.number(), "message": refusal.message, "data": refusal.to_data() },

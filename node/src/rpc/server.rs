@@ -24,7 +24,7 @@ use hyper::{Request, StatusCode, header};
 use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::http::response;
 use jsonrpsee::server::{HttpResponse, Methods, RpcModule, StopHandle, stop_channel};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
@@ -284,7 +284,7 @@ fn too_many_websockets(limit: usize) -> HttpResponse {
     let message = format!(
         "too many WebSockets: the node serves at most {limit}, and a remote caller gets at most half"
     );
-    let refusal = Refusal::new(ErrorCode::Busy, message)
+    let refusal = ApiError::new(ErrorCode::Busy, message)
         .hint("close a WebSocket, or call over HTTP")
         .details(serde_json::json!({ "limit": limit }));
     error_response(StatusCode::TOO_MANY_REQUESTS, &refusal)

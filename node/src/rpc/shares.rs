@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use tokio::sync::oneshot;
 
 use super::limits::{SPARE_THREADS, THREAD_WAIT};
@@ -53,7 +53,7 @@ impl Shares {
     }
 
     /// Waits for a permit for `client`. Fails with `busy` after `THREAD_WAIT`.
-    pub(super) async fn acquire(&self, client: &Client) -> Result<Permit, Refusal> {
+    pub(super) async fn acquire(&self, client: &Client) -> Result<Permit, ApiError> {
         let (permit, granted) = self.join_queue(client);
         tokio::time::timeout(THREAD_WAIT, granted).await.map(|_| permit).map_err(|_| busy())
     }
@@ -108,8 +108,8 @@ impl Drop for Permit {
     }
 }
 
-pub(super) fn busy() -> Refusal {
-    Refusal::new(ErrorCode::Busy, "the node is busy: it is answering too many reads")
+pub(super) fn busy() -> ApiError {
+    ApiError::new(ErrorCode::Busy, "the node is busy: it is answering too many reads")
         .hint("try again shortly")
 }
 

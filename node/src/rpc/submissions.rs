@@ -15,7 +15,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 
-use synod_api::types::{ErrorCode, Refusal, SubmitView};
+use synod_api::types::{ApiError, ErrorCode, SubmitView};
 use tokio::sync::oneshot;
 
 use super::backend::ResponseFuture;
@@ -29,12 +29,12 @@ const CHUNK: usize = 128;
 /// The memory that a queued transaction uses in addition to its encoding, in bytes.
 const ENTRY_OVERHEAD_BYTES: usize = 512;
 
-type Response = Result<SubmitView, Refusal>;
+type Response = Result<SubmitView, ApiError>;
 
 /// A call of `TransactionApi::submit`. Its first poll fixes the transaction's place in the mempool's queue.
 pub(super) type Submission = ResponseFuture<'static, SubmitView>;
 /// The work that a pool thread does before a transaction is submitted, such as recovering its sender.
-pub(super) type Preparation = Box<dyn FnOnce() -> Result<Submission, Refusal> + Send>;
+pub(super) type Preparation = Box<dyn FnOnce() -> Result<Submission, ApiError> + Send>;
 
 /// The threads and the memory that the submission queues of all connections share.
 #[derive(Debug)]
@@ -57,7 +57,7 @@ struct QueueState {
 
 struct Entry {
     prepare: Preparation,
-    reply: oneshot::Sender<Result<Submission, Refusal>>,
+    reply: oneshot::Sender<Result<Submission, ApiError>>,
     _memory: Claim,
 }
 
@@ -78,14 +78,14 @@ impl RecoveryPool {
         let mut memory = self.queued_bytes.empty_claim(client);
         if !memory.try_grow(bytes + ENTRY_OVERHEAD_BYTES) {
             let sentence = "too many transactions are waiting for their signatures to be checked";
-            return Err(Refusal::new(ErrorCode::Busy, sentence).hint("submit the transaction again later"));
+            return Err(ApiError::new(ErrorCode::Busy, sentence).hint("submit the transaction again later"));
         }
         let (reply, started) = oneshot::channel();
         let was_idle = queue.push(Entry { prepare, reply, _memory: memory });
         if was_idle {
             crate::tasks::spawn(drain(Arc::clone(&self.threads), client.clone(), Arc::clone(queue)));
         }
-        let submission = started.await.map_err(|_| Refusal::internal())??;
+        let submission = started.await.map_err(|_| ApiError::internal())??;
         submission.await
     }
 }

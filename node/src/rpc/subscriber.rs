@@ -14,7 +14,7 @@ use jsonrpsee::server::{PendingSubscriptionSink, SubscriptionSink};
 use jsonrpsee::types::{ErrorObjectOwned, Extensions};
 use serde::Serialize;
 use serde_json::value::to_raw_value;
-use synod_api::types::{Cursor, ErrorCode, Refusal};
+use synod_api::types::{ApiError, Cursor, ErrorCode};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::backend::{Backend, Boundary};
@@ -32,7 +32,7 @@ pub(super) struct Subscriber {
 
 /// The result of advancing a subscription: the subscriber's new position in the chain and the notifications
 /// to send, or `None` if the subscriber is up to date.
-pub(super) type Steps<T> = Result<Option<(Cursor, Vec<T>)>, Refusal>;
+pub(super) type Steps<T> = Result<Option<(Cursor, Vec<T>)>, ApiError>;
 
 impl Subscriber {
     /// Accepts a subscription if its filter fits in the connection's memory budget, and rejects it otherwise.
@@ -41,11 +41,11 @@ impl Subscriber {
         pending: PendingSubscriptionSink,
         context: Arc<Context>,
         extensions: &Extensions,
-        filter_bytes: Result<usize, Refusal>,
+        filter_bytes: Result<usize, ApiError>,
     ) -> Option<Self> {
         let admitted = filter_bytes.and_then(|bytes| {
-            let caller: &Arc<Caller> = extensions.get().ok_or_else(Refusal::internal)?;
-            let room = Arc::clone(&caller.socket.as_ref().ok_or_else(Refusal::internal)?.filter_bytes);
+            let caller: &Arc<Caller> = extensions.get().ok_or_else(ApiError::internal)?;
+            let room = Arc::clone(&caller.socket.as_ref().ok_or_else(ApiError::internal)?.filter_bytes);
             let taken = room.try_acquire_many_owned(u32::try_from(bytes).unwrap_or(u32::MAX));
             Ok((Arc::clone(caller), taken.map_err(|_| too_many_values())?))
         });
@@ -68,7 +68,7 @@ impl Subscriber {
         boundary: Boundary,
         mut cursor: Cursor,
         steps: impl Fn(&dyn Backend, Cursor) -> Steps<T> + Send + Sync + 'static,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let mut tips = self.context.backend.tips();
         let steps = Arc::new(steps);
         while !self.sink.is_closed() {
@@ -101,8 +101,8 @@ impl Subscriber {
     /// subscriber, and a value such as the subscriber's new cursor, which is returned.
     pub(super) async fn query_and_notify<V: Send + 'static, T: Serialize + Send + Sync + 'static>(
         &self,
-        read: impl FnOnce(&dyn Backend) -> Result<Option<(V, Vec<T>)>, Refusal> + Send + 'static,
-    ) -> Result<Option<V>, Refusal> {
+        read: impl FnOnce(&dyn Backend) -> Result<Option<(V, Vec<T>)>, ApiError> + Send + 'static,
+    ) -> Result<Option<V>, ApiError> {
         let _turn = self.caller.acquire_call_permit(Lane::Subscriptions).await;
         if self.sink.is_closed() {
             return Ok(None);
@@ -122,7 +122,7 @@ impl Subscriber {
 
     /// Tells an Ethereum client why its subscription has ended. No standard covers this, so the error is both
     /// where viem looks for it and, inside `params`, where jsonrpsee's clients do.
-    pub(super) async fn send_error(&self, refusal: Refusal) {
+    pub(super) async fn send_error(&self, refusal: ApiError) {
         let Some(socket) = &self.caller.socket else { return };
         let error = ErrorObjectOwned::from(refusal);
         let notification = serde_json::json!({
@@ -155,8 +155,8 @@ impl Subscriber {
     }
 }
 
-fn too_many_values() -> Refusal {
-    Refusal::new(
+fn too_many_values() -> ApiError {
+    ApiError::new(
         ErrorCode::LimitExceeded,
         "the subscriptions of this connection name too many values together",
     )

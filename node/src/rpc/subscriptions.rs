@@ -7,7 +7,7 @@ use std::sync::Arc;
 use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::{PendingSubscriptionSink, RpcModule};
 use jsonrpsee::types::{Extensions, Params};
-use synod_api::types::{Cursor, Event, EventKind, LogsFilter, Refusal, SubscribeOptions, Topic};
+use synod_api::types::{ApiError, Cursor, Event, EventKind, LogsFilter, SubscribeOptions, Topic};
 use synod_types::Address;
 
 use super::arguments::Arguments;
@@ -36,7 +36,7 @@ async fn serve(
     extensions: Extensions,
 ) {
     let opened = Subscription::open(params, &context, extensions.get()).await;
-    let bytes = opened.as_ref().map(|(subscription, _)| subscription.memory_bytes()).map_err(Refusal::clone);
+    let bytes = opened.as_ref().map(|(subscription, _)| subscription.memory_bytes()).map_err(ApiError::clone);
     let accepted = Subscriber::accept(pending, context, &extensions, bytes).await;
     let (Some(subscriber), Ok((subscription, cursor))) = (accepted, opened) else { return };
     let boundary = subscription.boundary();
@@ -65,7 +65,7 @@ impl Subscription {
         params: Params<'static>,
         context: &Context,
         caller: Option<&Arc<Caller>>,
-    ) -> Result<(Self, Cursor), Refusal> {
+    ) -> Result<(Self, Cursor), ApiError> {
         let mut arguments = Arguments::parse(&params, SUBSCRIBE.parameters)?;
         let topic = arguments.required()?;
         let options: SubscribeOptions = arguments.optional()?.unwrap_or_default();
@@ -82,7 +82,7 @@ impl Subscription {
         let after =
             options.cursor.unwrap_or(if boundary == Boundary::Settled { tips.settled } else { tips.head });
         let query = ChangesQuery { boundary, after, limit: 1, transactions: false, logs: None };
-        let caller = caller.ok_or_else(Refusal::internal)?;
+        let caller = caller.ok_or_else(ApiError::internal)?;
         let _turn = caller.acquire_call_permit(Lane::Reads).await;
         let backend = Arc::clone(&context.backend);
         context

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use synod_api::types::{BlockReference, ErrorCode, Refusal};
+use synod_api::types::{ApiError, BlockReference, ErrorCode};
 use synod_types::{Bytes, Transaction};
 
 use super::backend::Backend;
@@ -26,7 +26,7 @@ pub(super) async fn check(mut call: Call<'_>) -> Answer {
     let encoded: Option<Bytes> = call.arguments.optional()?;
     call.look_up(move |backend| {
         let transaction = encoded.map(|bytes| Transaction::from_bytes(&bytes).map(Box::new)).transpose();
-        let transaction = transaction.map_err(|error| Refusal::from(&error))?;
+        let transaction = transaction.map_err(|error| ApiError::from(&error))?;
         backend.test_operation(secret, Operation::Check(transaction))?;
         let head = Head::from(&backend.block_head(BlockReference::Latest)?);
         let nonce = backend.account(address, Some(BlockReference::Height(head.height)))?.nonce;
@@ -55,7 +55,7 @@ pub(super) async fn propose(mut call: Call<'_>) -> Answer {
         };
         if !has_grown {
             let message = "the committee has not decided the block yet; `synod doctor` shows why";
-            return Err(Refusal::new(ErrorCode::NotReady, message));
+            return Err(ApiError::new(ErrorCode::NotReady, message));
         }
     }
 

@@ -6,7 +6,7 @@
 //! and has found [`SECRET_FILE`] in its data directory at startup. Each request must present that secret.
 
 use serde::{Deserialize, Serialize};
-use synod_api::types::{ErrorCode, FeesView, Refusal, text};
+use synod_api::types::{ApiError, ErrorCode, FeesView, text};
 use synod_types::{B256, Block, Bytes, Gas, Height, Transaction, UnixMillis};
 
 /// The name of the file in the data directory that holds the secret, as 0x and 64 hex digits.
@@ -113,7 +113,7 @@ pub struct DecidedBlock {
 }
 
 /// Returns the error of a node that does not accept the operations.
-pub(crate) fn unavailable_error() -> Refusal {
-    Refusal::new(ErrorCode::Unavailable, "this node has no test controls")
+pub(crate) fn unavailable_error() -> ApiError {
+    ApiError::new(ErrorCode::Unavailable, "this node has no test controls")
         .hint("only the nodes of `synod testnet up --test-controls` have them")
 }

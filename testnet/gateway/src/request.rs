@@ -3,7 +3,7 @@
 use alloy_primitives::U64;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_testnet::error::TestnetError;
 use synod_types::transaction::TransactionError;
 
@@ -24,7 +24,7 @@ pub(crate) struct RpcError {
 
 impl RpcError {
     pub(crate) fn new(code: ErrorCode, message: impl Into<String>) -> Self {
-        Refusal::new(code, message).into()
+        ApiError::new(code, message).into()
     }
 
     pub(crate) fn is(&self, code: ErrorCode) -> bool {
@@ -40,8 +40,8 @@ impl RpcError {
     }
 
     /// Rewrites an error that is no revert.
-    pub(crate) fn map(self, rewrite: impl FnOnce(Refusal) -> Refusal) -> Self {
-        rewrite(Refusal::from_error(self.code, &self.message, Some(&self.data))).into()
+    pub(crate) fn map(self, rewrite: impl FnOnce(ApiError) -> ApiError) -> Self {
+        rewrite(ApiError::from_error(self.code, &self.message, Some(&self.data))).into()
     }
 
     /// Reports a halt, such as an invalid opcode, as a revert without data. Hardhat's matchers expect that.
@@ -53,15 +53,15 @@ impl RpcError {
     }
 }
 
-impl From<Refusal> for RpcError {
-    fn from(refusal: Refusal) -> Self {
+impl From<ApiError> for RpcError {
+    fn from(refusal: ApiError) -> Self {
         Self { code: refusal.code.number(), data: refusal.to_data(), message: refusal.message }
     }
 }
 
 impl From<TransactionError> for RpcError {
     fn from(error: TransactionError) -> Self {
-        Refusal::from(&error).into()
+        ApiError::from(&error).into()
     }
 }
 

@@ -3,7 +3,7 @@
 use super::fixture::Expected;
 use super::root::{logs_hash, state_root};
 use crate::machine::Status;
-use crate::transaction::{Execution, Refusal};
+use crate::transaction::{Execution, InvalidTransaction};
 use crate::world::World;
 use alloy_primitives::{Address, B256};
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ pub enum Difference {
     },
     /// The transaction was rejected, but should have been executed.
     #[error("the transaction was refused, but must be executed: {}", .0.map_or("a number does not fit".to_owned(), |why| why.to_string()))]
-    Refused(Option<Refusal>),
+    Refused(Option<InvalidTransaction>),
     /// An account differs from the expected one.
     #[error("account {address}: {what} is {found}, expected {expected}{note}")]
     Account {
@@ -62,7 +62,7 @@ pub enum Difference {
 /// Compares a test case's execution with the expected result, and returns the first mismatch, if any.
 pub(super) fn difference(
     pre: &World,
-    execution: &Result<Execution, Option<Refusal>>,
+    execution: &Result<Execution, Option<InvalidTransaction>>,
     expected: &Expected,
 ) -> Option<Difference> {
     let mut world = pre.clone();

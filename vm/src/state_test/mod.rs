@@ -22,7 +22,7 @@ pub use root::{logs_hash, state_root};
 pub use summary::Summary;
 
 use crate::fork::{Fork, ForkName};
-use crate::transaction::{Block, Execution, Refusal, Transaction, Vm};
+use crate::transaction::{Block, Execution, InvalidTransaction, Transaction, Vm};
 use crate::world::World;
 use fixture::{Expected, Test};
 
@@ -105,9 +105,9 @@ impl Case {
     /// Executes the test case's transaction on its initial state.
     ///
     /// # Errors
-    /// Fails with the [`Refusal`] if the transaction is invalid, or with `None` if one of its numbers is too
+    /// Fails with the [`InvalidTransaction`] if the transaction is invalid, or with `None` if one of its numbers is too
     /// large for its field.
-    pub fn execute(&self, vm: &mut Vm) -> Result<Execution, Option<Refusal>> {
+    pub fn execute(&self, vm: &mut Vm) -> Result<Execution, Option<InvalidTransaction>> {
         let transaction = self.transaction.as_ref().ok_or(None)?;
         vm.execute(&self.pre, &self.block, transaction).map_err(Some)
     }

@@ -1,6 +1,6 @@
 //! Computes the blob base fee, and validates blob transactions (EIP-4844, type 3).
 
-use super::{Blobs, Block, Refusal, Transaction};
+use super::{Blobs, Block, InvalidTransaction, Transaction};
 use crate::fork::{CANCUN, Fork};
 use crate::gas;
 use alloy_primitives::U256;
@@ -16,26 +16,26 @@ impl Blobs {
 }
 
 /// Checks the blobs of a type 3 transaction. Other transactions pass.
-pub(super) fn check(transaction: &Transaction, block: &Block) -> Result<(), Refusal> {
+pub(super) fn check(transaction: &Transaction, block: &Block) -> Result<(), InvalidTransaction> {
     let Some(blobs) = &transaction.blobs else { return Ok(()) };
     if transaction.to.is_none() {
-        return Err(Refusal::BlobsCreate);
+        return Err(InvalidTransaction::BlobsCreate);
     }
     if blobs.hashes.is_empty() {
-        return Err(Refusal::NoBlobs);
+        return Err(InvalidTransaction::NoBlobs);
     }
     let count = blobs.hashes.len();
     let limit = block.rules().blobs_per_transaction;
     if count > limit {
-        return Err(Refusal::TooManyBlobs { count, limit });
+        return Err(InvalidTransaction::TooManyBlobs { count, limit });
     }
     if blobs.hashes.iter().any(|hash| hash[0] != HASH_VERSION) {
-        return Err(Refusal::BlobHashVersion);
+        return Err(InvalidTransaction::BlobHashVersion);
     }
     let max_fee = blobs.max_fee_per_gas;
     let base_fee = block.blob_base_fee;
     if max_fee < base_fee {
-        return Err(Refusal::BlobFeeTooLow { max_fee, base_fee });
+        return Err(InvalidTransaction::BlobFeeTooLow { max_fee, base_fee });
     }
     Ok(())
 }

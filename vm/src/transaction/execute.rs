@@ -2,7 +2,7 @@
 //! builds the state diff.
 
 use super::validate::{Rules, validate};
-use super::{Block, Burnt, Execution, Refusal, Transaction, Vm, intrinsic_gas, names};
+use super::{Block, Burnt, Execution, InvalidTransaction, Transaction, Vm, intrinsic_gas, names};
 use crate::fork::Fork;
 use crate::frame::{Environment, Input, Source};
 use crate::halt::Halt;
@@ -21,13 +21,13 @@ impl Vm {
     ///
     /// # Errors
     ///
-    /// Fails with a [`Refusal`] if the transaction is invalid in this block, in which case it pays nothing.
+    /// Fails with a [`InvalidTransaction`] if the transaction is invalid in this block, in which case it pays nothing.
     pub fn execute(
         &mut self,
         host: &dyn Host,
         block: &Block,
         transaction: &Transaction,
-    ) -> Result<Execution, Refusal> {
+    ) -> Result<Execution, InvalidTransaction> {
         self.execute_traced(host, block, transaction, &mut NoTracer)
     }
 
@@ -42,7 +42,7 @@ impl Vm {
         block: &Block,
         transaction: &Transaction,
         tracer: &mut T,
-    ) -> Result<Execution, Refusal> {
+    ) -> Result<Execution, InvalidTransaction> {
         self.execute_with_rules(Rules::Consensus, host, block, transaction, tracer)
     }
 
@@ -57,7 +57,7 @@ impl Vm {
         block: &Block,
         transaction: &Transaction,
         tracer: &mut T,
-    ) -> Result<Execution, Refusal> {
+    ) -> Result<Execution, InvalidTransaction> {
         let job = Job { rules: Rules::Consensus, host, block, transaction, reports_accesses: T::ACCESSES };
         self.run_job(job, tracer)
     }
@@ -69,7 +69,7 @@ impl Vm {
         block: &Block,
         transaction: &Transaction,
         tracer: &mut T,
-    ) -> Result<Execution, Refusal> {
+    ) -> Result<Execution, InvalidTransaction> {
         let job = Job { rules, host, block, transaction, reports_accesses: T::ACCESSES };
         if T::DISABLED {
             self.run_untraced(job)
@@ -83,12 +83,16 @@ impl Vm {
     // The next three functions are neither generic nor inlined, so only this crate compiles the interpreter.
 
     #[inline(never)]
-    fn run_untraced(&mut self, job: Job<'_>) -> Result<Execution, Refusal> {
+    fn run_untraced(&mut self, job: Job<'_>) -> Result<Execution, InvalidTransaction> {
         self.run_job(job, &mut NoTracer)
     }
 
     #[inline(never)]
-    fn run_with_steps(&mut self, job: Job<'_>, mut tracer: Erased<'_, true>) -> Result<Execution, Refusal> {
+    fn run_with_steps(
+        &mut self,
+        job: Job<'_>,
+        mut tracer: Erased<'_, true>,
+    ) -> Result<Execution, InvalidTransaction> {
         self.run_job(job, &mut tracer)
     }
 
@@ -97,11 +101,11 @@ impl Vm {
         &mut self,
         job: Job<'_>,
         mut tracer: Erased<'_, false>,
-    ) -> Result<Execution, Refusal> {
+    ) -> Result<Execution, InvalidTransaction> {
         self.run_job(job, &mut tracer)
     }
 
-    fn run_job<T: Tracer>(&mut self, job: Job<'_>, tracer: &mut T) -> Result<Execution, Refusal> {
+    fn run_job<T: Tracer>(&mut self, job: Job<'_>, tracer: &mut T) -> Result<Execution, InvalidTransaction> {
         let Job { rules, host, block, transaction, reports_accesses } = job;
         let unpriced = block.free.then(|| Transaction {
             max_fee_per_gas: U256::ZERO,

@@ -4,14 +4,14 @@
 mod blob;
 mod execute;
 mod intrinsic;
+mod invalid;
 mod names;
-mod refusal;
 mod simulate;
 mod validate;
 
 pub use blob::blob_base_fee;
 pub use intrinsic::intrinsic_gas;
-pub use refusal::Refusal;
+pub use invalid::InvalidTransaction;
 pub use simulate::Estimate;
 
 use crate::code::CodeCache;

@@ -1,7 +1,7 @@
 //! Simulates transactions under a gas cap, for `eth_call` and gas estimation.
 
 use super::validate::Rules;
-use super::{Block, Execution, Refusal, Transaction, Vm, intrinsic_gas};
+use super::{Block, Execution, InvalidTransaction, Transaction, Vm, intrinsic_gas};
 use crate::gas;
 use crate::host::Host;
 use crate::machine::Status;
@@ -22,14 +22,14 @@ impl Vm {
     ///
     /// # Errors
     ///
-    /// Fails with a [`Refusal`] if, for example, the sender cannot pay or the cap is below the intrinsic gas.
+    /// Fails with a [`InvalidTransaction`] if, for example, the sender cannot pay or the cap is below the intrinsic gas.
     pub fn call(
         &mut self,
         host: &dyn Host,
         block: &Block,
         transaction: &Transaction,
         gas_cap: u64,
-    ) -> Result<Execution, Refusal> {
+    ) -> Result<Execution, InvalidTransaction> {
         self.call_traced(host, block, transaction, gas_cap, &mut NoTracer)
     }
 
@@ -45,7 +45,7 @@ impl Vm {
         transaction: &Transaction,
         gas_cap: u64,
         tracer: &mut T,
-    ) -> Result<Execution, Refusal> {
+    ) -> Result<Execution, InvalidTransaction> {
         let gas_limit = transaction.gas_limit.min(gas_cap);
         let capped = Transaction { gas_limit, ..transaction.clone() };
         self.execute_with_rules(Rules::Simulation, host, block, &capped, tracer)
@@ -67,7 +67,7 @@ impl Vm {
         block: &Block,
         transaction: &Transaction,
         gas_cap: u64,
-    ) -> Result<Estimate, Refusal> {
+    ) -> Result<Estimate, InvalidTransaction> {
         self.estimate_traced(host, block, transaction, gas_cap, &mut NoTracer)
     }
 
@@ -83,7 +83,7 @@ impl Vm {
         transaction: &Transaction,
         gas_cap: u64,
         tracer: &mut T,
-    ) -> Result<Estimate, Refusal> {
+    ) -> Result<Estimate, InvalidTransaction> {
         let mut attempt = transaction.clone();
         attempt.gas_limit =
             transaction.gas_limit.min(gas_cap).min(block.transaction_gas_cap.unwrap_or(u64::MAX));

@@ -1,6 +1,6 @@
 //! Checks whether a transaction can be executed, in a fixed order, with the cheap checks first.
 
-use super::{Block, Refusal, Transaction, blob, intrinsic_gas};
+use super::{Block, InvalidTransaction, Transaction, blob, intrinsic_gas};
 use crate::host::Account;
 use alloy_primitives::U256;
 
@@ -22,7 +22,7 @@ pub(super) fn validate(
     sender: &Account,
     is_contract: bool,
     rules: Rules,
-) -> Result<U256, Refusal> {
+) -> Result<U256, InvalidTransaction> {
     check_stateless(transaction, block)?;
     if rules == Rules::Consensus {
         check_sender(transaction, sender, is_contract)?;
@@ -36,49 +36,53 @@ pub(super) fn validate(
 
 /// Performs the checks that depend only on the transaction and the fork: init code size, authorizations and
 /// intrinsic gas.
-fn check_stateless(transaction: &Transaction, block: &Block) -> Result<(), Refusal> {
+fn check_stateless(transaction: &Transaction, block: &Block) -> Result<(), InvalidTransaction> {
     let fork = block.rules();
     let length = transaction.data.len();
     let limit = fork.init_code_limit(block.code_bytes);
     let limit_is_off = synod_types::mutant!("evm-init-code-limit-off");
     if transaction.to.is_none() && length > limit && !limit_is_off {
-        return Err(Refusal::InitCodeTooLong { length, limit });
+        return Err(InvalidTransaction::InitCodeTooLong { length, limit });
     }
     match &transaction.authorizations {
-        Some(_) if !fork.has_delegation => return Err(Refusal::NoDelegation),
-        Some(_) if transaction.to.is_none() => return Err(Refusal::AuthorizationsCreate),
-        Some(list) if list.is_empty() => return Err(Refusal::NoAuthorizations),
+        Some(_) if !fork.has_delegation => return Err(InvalidTransaction::NoDelegation),
+        Some(_) if transaction.to.is_none() => return Err(InvalidTransaction::AuthorizationsCreate),
+        Some(list) if list.is_empty() => return Err(InvalidTransaction::NoAuthorizations),
         _ => {}
     }
     let gas_limit = transaction.gas_limit;
     let needed = intrinsic_gas(transaction).max(fork.data_floor(&transaction.data));
     if gas_limit < needed {
-        return Err(Refusal::IntrinsicGasTooLow { gas_limit, needed });
+        return Err(InvalidTransaction::IntrinsicGasTooLow { gas_limit, needed });
     }
     Ok(())
 }
 
-fn check_sender(transaction: &Transaction, sender: &Account, is_contract: bool) -> Result<(), Refusal> {
+fn check_sender(
+    transaction: &Transaction,
+    sender: &Account,
+    is_contract: bool,
+) -> Result<(), InvalidTransaction> {
     let expected = sender.nonce;
     let found = transaction.nonce;
     match found.cmp(&expected) {
-        std::cmp::Ordering::Less => return Err(Refusal::NonceTooLow { expected, found }),
-        std::cmp::Ordering::Greater => return Err(Refusal::NonceTooHigh { expected, found }),
-        std::cmp::Ordering::Equal if found == u64::MAX => return Err(Refusal::NonceUsedUp),
+        std::cmp::Ordering::Less => return Err(InvalidTransaction::NonceTooLow { expected, found }),
+        std::cmp::Ordering::Greater => return Err(InvalidTransaction::NonceTooHigh { expected, found }),
+        std::cmp::Ordering::Equal if found == u64::MAX => return Err(InvalidTransaction::NonceUsedUp),
         std::cmp::Ordering::Equal => {}
     }
     if is_contract && !synod_types::mutant!("evm-contracts-send") {
-        return Err(Refusal::SenderIsContract);
+        return Err(InvalidTransaction::SenderIsContract);
     }
     Ok(())
 }
 
-fn check_gas_limit(gas_limit: u64, block: &Block) -> Result<(), Refusal> {
+fn check_gas_limit(gas_limit: u64, block: &Block) -> Result<(), InvalidTransaction> {
     if gas_limit > block.gas_limit {
-        return Err(Refusal::GasLimitAboveBlock { gas_limit, block_gas_limit: block.gas_limit });
+        return Err(InvalidTransaction::GasLimitAboveBlock { gas_limit, block_gas_limit: block.gas_limit });
     }
     match block.transaction_gas_cap {
-        Some(cap) if gas_limit > cap => Err(Refusal::GasLimitAboveCap { gas_limit, cap }),
+        Some(cap) if gas_limit > cap => Err(InvalidTransaction::GasLimitAboveCap { gas_limit, cap }),
         _ => Ok(()),
     }
 }
@@ -88,29 +92,29 @@ fn validate_effective_gas_price(
     transaction: &Transaction,
     block: &Block,
     rules: Rules,
-) -> Result<U256, Refusal> {
+) -> Result<U256, InvalidTransaction> {
     let max_fee = transaction.max_fee_per_gas;
     let tip = transaction.max_tip_per_gas;
     if tip > max_fee {
-        return Err(Refusal::TipAboveFee);
+        return Err(InvalidTransaction::TipAboveFee);
     }
     if rules == Rules::Simulation && max_fee.is_zero() {
         return Ok(U256::ZERO);
     }
     let base_fee = block.base_fee;
     if max_fee < base_fee {
-        return Err(Refusal::FeeBelowBaseFee { max_fee, base_fee });
+        return Err(InvalidTransaction::FeeBelowBaseFee { max_fee, base_fee });
     }
     Ok(crate::gas::effective_price(base_fee, tip, max_fee))
 }
 
 /// Checks that the sender can afford gas limit × max fee + blob gas × max blob fee + value. A sum that
 /// overflows 256 bits also counts as unaffordable (EVM-16).
-fn check_funds(transaction: &Transaction, sender: &Account) -> Result<(), Refusal> {
+fn check_funds(transaction: &Transaction, sender: &Account) -> Result<(), InvalidTransaction> {
     let balance = sender.balance;
     match upfront_cost(transaction) {
         Some(needed) if needed <= balance => Ok(()),
-        needed => Err(Refusal::InsufficientFunds { balance, needed: needed.unwrap_or(U256::MAX) }),
+        needed => Err(InvalidTransaction::InsufficientFunds { balance, needed: needed.unwrap_or(U256::MAX) }),
     }
 }
 

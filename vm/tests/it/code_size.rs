@@ -3,7 +3,7 @@
 use alloy_primitives::U256;
 use synod_vm::bench::revm;
 use synod_vm::fork::ForkName;
-use synod_vm::{Execution, Halt, Refusal, Status, Transaction};
+use synod_vm::{Execution, Halt, InvalidTransaction, Status, Transaction};
 
 use crate::stage::assembler::assemble;
 use crate::stage::{Stage, number};
@@ -26,7 +26,10 @@ fn a_transaction_has_init_code_up_to_twice_the_limit() {
         let limit = 2 * limit;
         let length = limit + 1;
         assert_eq!(create(rule, &vec![0; limit]).unwrap().status, Status::Success);
-        assert_eq!(create(rule, &vec![0; length]), Err(Refusal::InitCodeTooLong { length, limit }));
+        assert_eq!(
+            create(rule, &vec![0; length]),
+            Err(InvalidTransaction::InitCodeTooLong { length, limit })
+        );
     }
 }
 
@@ -68,7 +71,7 @@ fn init_code_can_jump_beyond_64_kib() {
 }
 
 /// Runs a creation, and checks that revm uses the same gas and leaves the same accounts.
-fn create(code_bytes: Option<u32>, init_code: &[u8]) -> Result<Execution, Refusal> {
+fn create(code_bytes: Option<u32>, init_code: &[u8]) -> Result<Execution, InvalidTransaction> {
     let mut stage = Stage::new();
     stage.block.fork = ForkName::NEWEST;
     stage.block.blob_base_fee = U256::ONE;

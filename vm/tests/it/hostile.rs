@@ -2,7 +2,7 @@
 
 use alloy_primitives::{Bytes, U256};
 use synod_vm::tracer::CallTracer;
-use synod_vm::{Halt, Refusal, Status, opcode};
+use synod_vm::{Halt, InvalidTransaction, Status, opcode};
 
 use crate::stage;
 use crate::stage::{Stage, number};
@@ -124,7 +124,7 @@ fn ten_megabytes_of_call_data_run_only_if_the_gas_limit_covers_them() {
     let mut transaction = stage.call_transaction(0xc0);
     transaction.data = Bytes::from(vec![1; 10_000_000]);
     let needed = 21_000 + 160_000_000;
-    let refusal = Refusal::IntrinsicGasTooLow { gas_limit: 1_000_000, needed };
+    let refusal = InvalidTransaction::IntrinsicGasTooLow { gas_limit: 1_000_000, needed };
     assert_eq!(stage.execute(&transaction), Err(refusal));
     transaction.gas_limit = 1_000_000_000;
     let execution = stage.execute(&transaction).unwrap();

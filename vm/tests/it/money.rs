@@ -2,7 +2,7 @@
 //! the supply is conserved.
 
 use alloy_primitives::{Bytes, U256};
-use synod_vm::{Halt, Refusal, Status, Transaction};
+use synod_vm::{Halt, InvalidTransaction, Status, Transaction};
 
 use crate::stage;
 use crate::stage::assembler::assemble;
@@ -116,12 +116,15 @@ fn evm_16_absurd_fees_are_refused() {
         max_tip_per_gas: U256::MAX,
         ..stage.call_transaction(0xb0)
     };
-    assert_eq!(stage.execute(&absurd), Err(Refusal::InsufficientFunds { balance, needed: U256::MAX }));
+    assert_eq!(
+        stage.execute(&absurd),
+        Err(InvalidTransaction::InsufficientFunds { balance, needed: U256::MAX })
+    );
     let all = Transaction { value: balance, ..stage.call_transaction(0xb0) };
     let needed = balance + U256::from(10 * 1_000_000);
-    assert_eq!(stage.execute(&all), Err(Refusal::InsufficientFunds { balance, needed }));
+    assert_eq!(stage.execute(&all), Err(InvalidTransaction::InsufficientFunds { balance, needed }));
     let low = Transaction { max_fee_per_gas: U256::from(6), ..stage.call_transaction(0xb0) };
-    let refusal = Refusal::FeeBelowBaseFee { max_fee: U256::from(6), base_fee: U256::from(7) };
+    let refusal = InvalidTransaction::FeeBelowBaseFee { max_fee: U256::from(6), base_fee: U256::from(7) };
     assert_eq!(stage.execute(&low), Err(refusal));
 }
 
@@ -130,13 +133,13 @@ fn evm_16_absurd_fees_are_refused() {
 fn evm_16_wrong_nonces_and_contract_senders_are_rejected() {
     let mut stage = Stage::new().with_contract(0xc0, "STOP");
     let early = Transaction { nonce: 1, ..stage.call_transaction(0xb0) };
-    assert_eq!(stage.execute(&early), Err(Refusal::NonceTooHigh { expected: 0, found: 1 }));
+    assert_eq!(stage.execute(&early), Err(InvalidTransaction::NonceTooHigh { expected: 0, found: 1 }));
     stage.call(0xc0);
     let again = Transaction { nonce: 0, ..stage.call_transaction(0xb0) };
-    assert_eq!(stage.execute(&again), Err(Refusal::NonceTooLow { expected: 1, found: 0 }));
+    assert_eq!(stage.execute(&again), Err(InvalidTransaction::NonceTooLow { expected: 1, found: 0 }));
     let contract = Transaction { sender: at(0xc0), ..stage.call_transaction(0xb0) };
-    assert_eq!(stage.execute(&contract), Err(Refusal::SenderIsContract));
+    assert_eq!(stage.execute(&contract), Err(InvalidTransaction::SenderIsContract));
     stage.world.insert(SENDER, U256::from(10).pow(U256::from(20)), u64::MAX, Bytes::new(), []);
     let last = stage.call_transaction(0xb0);
-    assert_eq!(stage.execute(&last), Err(Refusal::NonceUsedUp));
+    assert_eq!(stage.execute(&last), Err(InvalidTransaction::NonceUsedUp));
 }

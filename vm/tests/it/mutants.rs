@@ -12,7 +12,7 @@
 use alloy_primitives::{B256, Bytes, U256};
 use std::panic::catch_unwind;
 use std::time::Instant;
-use synod_vm::{Halt, Refusal, Status};
+use synod_vm::{Halt, InvalidTransaction, Status};
 
 use crate::stage;
 use crate::stage::assembler::assemble;
@@ -113,7 +113,7 @@ fn evm_6_a_fifth_is_refunded_at_most() {
 fn evm_9_init_code_is_limited() {
     let mut stage = Stage::new().with_contract(0xc0, "49153 0 0 CREATE STOP");
     let mut transaction = stage.create_transaction(Bytes::from(vec![0; 49_153]));
-    let refusal = Refusal::InitCodeTooLong { length: 49_153, limit: 49_152 };
+    let refusal = InvalidTransaction::InitCodeTooLong { length: 49_153, limit: 49_152 };
     assert_eq!(stage.execute(&transaction), Err(refusal));
     transaction.data = Bytes::from(vec![0; 49_152]);
     assert_eq!(stage.execute(&transaction).unwrap().status, Status::Success);
@@ -212,5 +212,5 @@ fn evm_16_a_contract_sends_no_transaction() {
     let mut stage = Stage::new().with_contract(0xaa, "STOP");
     stage.world.accounts.get_mut(&stage::SENDER).unwrap().balance = U256::from(10).pow(U256::from(30));
     let transaction = stage.call_transaction(0xc0);
-    assert_eq!(stage.execute(&transaction), Err(Refusal::SenderIsContract));
+    assert_eq!(stage.execute(&transaction), Err(InvalidTransaction::SenderIsContract));
 }

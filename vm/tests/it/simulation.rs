@@ -2,7 +2,7 @@
 
 use alloy_primitives::{Bytes, U256};
 use synod_vm::tracer::{CallKind, CallTracer, SlotAccess, StepOptions, StepTracer};
-use synod_vm::{Estimate, Refusal, Status, Transaction};
+use synod_vm::{Estimate, InvalidTransaction, Status, Transaction};
 
 use crate::stage;
 use crate::stage::{SENDER, Stage, at, number};
@@ -27,7 +27,10 @@ fn a_simulated_call_needs_no_account() {
     assert_eq!(execution.gas_used, 2_000_000);
     let rich = Transaction { value: U256::from(1), ..call };
     let refusal = stage.vm.call(&stage.world, &stage.block, &rich, 2_000_000);
-    assert_eq!(refusal, Err(Refusal::InsufficientFunds { balance: U256::ZERO, needed: U256::from(1) }));
+    assert_eq!(
+        refusal,
+        Err(InvalidTransaction::InsufficientFunds { balance: U256::ZERO, needed: U256::from(1) })
+    );
 }
 
 /// The estimate is enough, a 64th less is not, whatever refunds and 64ths come between.

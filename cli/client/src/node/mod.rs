@@ -22,10 +22,10 @@ use serde_json::{Value, json};
 use synod_api::client::{self, HttpError, Pool, RequestTimeout, Url, http};
 use synod_api::codes;
 use synod_api::types::{
-    AccountView, BlockReference, BlockView, CallRequest, CallView, CertificateView, CodeView, CommitteeView,
-    ErrorCode, EstimateView, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage, LogsRequest,
-    PeerView, PoolView, ProofView, ReadIndexView, ReadinessView, Refusal, SolveView, StatusView, SubmitView,
-    TemplateView, TraceView, TransactionStatusView,
+    AccountView, ApiError, BlockReference, BlockView, CallRequest, CallView, CertificateView, CodeView,
+    CommitteeView, ErrorCode, EstimateView, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage,
+    LogsRequest, PeerView, PoolView, ProofView, ReadIndexView, ReadinessView, SolveView, StatusView,
+    SubmitView, TemplateView, TraceView, TransactionStatusView,
 };
 use synod_files::escape::escape_line;
 use synod_types::address::format_address;
@@ -97,7 +97,7 @@ pub struct Node {
 #[derive(Debug)]
 pub enum CallError {
     /// The node rejected the request.
-    Refused(Refusal),
+    Refused(ApiError),
     /// The connection failed, so the request was not sent.
     Unreachable(Failure),
     /// A failure that a retry cannot fix. Either the access token, the TLS certificate or the request size
@@ -382,7 +382,7 @@ impl Node {
         self.checks.ignores_hints.store(true, Ordering::Relaxed);
     }
 
-    fn refusal_error(&self, mut refusal: Refusal) -> CallError {
+    fn refusal_error(&self, mut refusal: ApiError) -> CallError {
         if self.checks.ignores_hints.load(Ordering::Relaxed) {
             refusal.hint = None;
         }
@@ -508,14 +508,14 @@ impl From<CallError> for Failure {
 /// Converts a node's error response into a failure with the same error code. The node's text is prefixed with
 /// "the node reports" or "the node advises". For a rejected transaction, a built-in hint replaces the node's
 /// hint.
-pub fn node_refusal_failure(refusal: &Refusal) -> Failure {
+pub fn node_refusal_failure(refusal: &ApiError) -> Failure {
     let node_hint = if is_transaction_rejection(refusal.code) {
         None
     } else {
         refusal.hint.as_ref().map(|hint| format!("the node advises: {hint}"))
     };
     let hint = node_hint.or_else(|| hint_for(refusal.code).map(str::to_owned));
-    local_refusal_failure(&Refusal {
+    local_refusal_failure(&ApiError {
         message: format!("the node reports: {}", refusal.message),
         hint,
         ..refusal.clone()
@@ -524,7 +524,7 @@ pub fn node_refusal_failure(refusal: &Refusal) -> Failure {
 
 /// Converts a rejection that this program produced itself into a failure with the same code, message and
 /// hint.
-pub fn local_refusal_failure(refusal: &Refusal) -> Failure {
+pub fn local_refusal_failure(refusal: &ApiError) -> Failure {
     let exit = if is_transaction_rejection(refusal.code) { Exit::Refused } else { Exit::Failed };
     let mut failure = Failure::new(exit, refusal.code.as_str(), escape_line(&refusal.message));
     if let Some(hint) = &refusal.hint {

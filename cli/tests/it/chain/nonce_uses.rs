@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::json;
 use synod_api::client::Url;
-use synod_api::types::{ErrorCode, NonceUse, NonceUsesPage, Refusal};
+use synod_api::types::{ApiError, ErrorCode, NonceUse, NonceUsesPage};
 use synod_client::node::{Located, Node};
 use synod_types::ethereum::{Authorization, EthereumKey, EthereumKind, EthereumRequest};
 use synod_types::{Address, Bytes, Gas, Transaction, TransactionId, U256};
@@ -71,7 +71,7 @@ fn a_rejected_lookup_is_an_error_and_an_endless_response_is_cut_off() {
     let (net, _) = Net::up(&ONE_NODE);
     let proxy = FalsifyingProxy::in_front_of(net.rpc(0));
     let node = client(&proxy.url);
-    proxy.respond_with(|_| Err(Refusal::new(ErrorCode::MethodNotFound, "Method not found")));
+    proxy.respond_with(|_| Err(ApiError::new(ErrorCode::MethodNotFound, "Method not found")));
     node.nonce_uses(Address::ZERO, &[0]).unwrap_err();
 
     let items = [1, 1, 7].map(|nonce| NonceUse {

@@ -1,7 +1,7 @@
 //! Tests that `synod contract events` searches the whole chain, or says which blocks it could not search.
 
 use serde_json::{Value, json};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 
 use crate::support::contracts::{ONE_NODE, emit_event_assembly};
 use crate::support::falsifying_proxy::FalsifyingProxy;
@@ -38,7 +38,7 @@ fn a_node_that_lacks_early_blocks_shows_the_later_events_and_names_the_gap() {
     proxy.respond_with(|call| match call.method {
         "synod_status" => call.forward_with_field("/base_height", json!(2)),
         "synod_logs" if call.params[0]["from_height"].as_u64() <= Some(2) => {
-            Err(Refusal::new(ErrorCode::Pruned, "pruned"))
+            Err(ApiError::new(ErrorCode::Pruned, "pruned"))
         }
         _ => call.forward(),
     });

@@ -3,7 +3,7 @@
 use std::sync::mpsc;
 
 use serde_json::{Value, json};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 
 use crate::support::wallet_fixture::{ProxyMode, WalletFixture, person};
 use crate::support::{Home, call_rpc};
@@ -36,7 +36,7 @@ fn first_pending(fixture: &WalletFixture) -> Value {
 }
 
 /// Makes the proxy give this `response` to every submission, and hand the transaction to the test instead of the node.
-fn keep_submissions(fixture: &WalletFixture, response: Result<Value, Refusal>) -> mpsc::Receiver<Value> {
+fn keep_submissions(fixture: &WalletFixture, response: Result<Value, ApiError>) -> mpsc::Receiver<Value> {
     let (keep, kept) = mpsc::sync_channel(16);
     fixture.proxy.respond_with(move |call| {
         if call.method != "synod_submit" {
@@ -124,7 +124,7 @@ fn a_bump_does_not_undo_a_cancellation_that_another_machine_has_outbid() {
 fn a_bump_does_not_outbid_a_rejected_cancellation_that_a_node_holds() {
     let fixture = WalletFixture::open(true);
     let payment = submit(&fixture, &fixture.home, &fixture.send_command(0));
-    let kept = keep_submissions(&fixture, Err(Refusal::new(ErrorCode::InsufficientFunds, "no funds")));
+    let kept = keep_submissions(&fixture, Err(ApiError::new(ErrorCode::InsufficientFunds, "no funds")));
     fixture.run_unmined(&fixture.home, &format!("wallet cancel {} --json", id(&payment))).error(3);
     fixture.set_proxy_mode(ProxyMode::Forwards);
     call_rpc(&fixture.rpc, "synod_submit", json!([kept.try_recv().unwrap()])).unwrap();

@@ -5,7 +5,7 @@ use std::sync::mpsc::sync_channel;
 use std::sync::{Arc, Mutex};
 
 use serde_json::{Value, json};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_test_features::wait::DEADLINE;
 use synod_types::{Address, B256};
 
@@ -94,7 +94,7 @@ fn send_command(from: &str) -> String {
 }
 
 fn refusal_with(code: ErrorCode) -> Answer {
-    Err(Refusal::new(code, "no"))
+    Err(ApiError::new(code, "no"))
 }
 
 fn refuse_proofs(call: &Call<'_>) -> Answer {
@@ -438,9 +438,9 @@ fn a_payment_that_a_node_falsely_rejects_is_not_made_twice() {
 fn hints_from_a_dishonest_node_cause_no_double_payment() {
     let world = World::new();
     world.proxy.respond_with(|call| match call.method {
-        "synod_submit" => call.forward().and(Err(Refusal {
+        "synod_submit" => call.forward().and(Err(ApiError {
             hint: Some("add --again".into()),
-            ..Refusal::new(ErrorCode::FeeTooLow, "no")
+            ..ApiError::new(ErrorCode::FeeTooLow, "no")
         })),
         "synod_transaction" => call.forward_with_field("/transaction", Value::Null).map(|mut view| {
             (view["status"], view["settled"]) = (json!("unknown"), json!(false));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::{Value, json};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_types::ethereum::{Authorization, EthereumKey, EthereumKind, EthereumRequest};
 use synod_types::{Address, Bytes, Gas, Transaction, U256};
 
@@ -381,7 +381,7 @@ fn a_rejected_lookup_by_nonce_gives_neither_a_receipt_nor_a_second_payment() {
     let rent = reference_command(&fixture, 0, "rent");
     let paid = json_elsewhere(&fixture, &rent);
     fixture.proxy.respond_with(|call| match call.method {
-        "synod_nonce_uses" => Err(Refusal::new(ErrorCode::MethodNotFound, "no such method")),
+        "synod_nonce_uses" => Err(ApiError::new(ErrorCode::MethodNotFound, "no such method")),
         _ => call.forward(),
     });
     let repeated = fixture.run(&format!("{rent} --timeout 1"));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::Value;
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_types::Address;
 use synod_wallet::text::date;
 
@@ -106,7 +106,7 @@ fn a_statement_reads_only_its_period_and_equals_one_from_the_whole_history() {
         assert_eq!(from_period.contains(",rent,"), period == account.period(), "{from_period}");
 
         account.proxy.respond_with(move |call| match call.method {
-            "synod_account" if call.params[1] != tip => Err(Refusal::new(ErrorCode::Pruned, "pruned")),
+            "synod_account" if call.params[1] != tip => Err(ApiError::new(ErrorCode::Pruned, "pruned")),
             _ => call.forward(),
         });
         assert_eq!(statement(), from_period);

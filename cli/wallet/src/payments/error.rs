@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use synod_api::codes;
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_client::failure::{Exit, Failure};
 use synod_client::node::node_refusal_failure;
 use synod_types::address::format_address;
@@ -210,7 +210,7 @@ impl PaymentError {
 
     /// Builds the error for a payment that cannot be sent because the nodes reject the account's earlier
     /// transaction `id`, which must execute first.
-    pub(super) fn blocked(id: TransactionId, refusal: &Refusal) -> Self {
+    pub(super) fn blocked(id: TransactionId, refusal: &ApiError) -> Self {
         let cause = rejection_failure(refusal);
         let message = format!(
             "nothing was sent, because the earlier payment {id} is still pending and is now rejected: {cause}"
@@ -228,7 +228,7 @@ impl From<Failure> for PaymentError {
 }
 
 /// Converts a node's rejection of a transaction into a failure. The node states amounts in wei, but people think in SYN.
-pub(super) fn rejection_failure(refusal: &Refusal) -> Failure {
+pub(super) fn rejection_failure(refusal: &ApiError) -> Failure {
     let amount = |name: &str| refusal.details.as_ref()?.get(name)?.as_str()?.parse().ok().map(Wei);
     let message = match (refusal.code, ["balance", "cost", "waiting"].map(amount)) {
         (ErrorCode::InsufficientFunds, [Some(balance), Some(cost), Some(waiting)]) => format!(
@@ -237,7 +237,7 @@ pub(super) fn rejection_failure(refusal: &Refusal) -> Failure {
         ),
         _ => refusal.message.clone(),
     };
-    node_refusal_failure(&Refusal { message, ..refusal.clone() })
+    node_refusal_failure(&ApiError { message, ..refusal.clone() })
 }
 
 /// Describes an earlier payment by its name, or else by its time.

@@ -4,10 +4,10 @@ use serde::Deserialize;
 use serde::de::{DeserializeOwned, Error as _};
 use serde_json::{Value, json};
 
-use crate::types::Refusal;
+use crate::types::ApiError;
 
 /// The result or the error of each call in a batch, in the order of the calls.
-pub type Answers<T> = Vec<Result<T, Refusal>>;
+pub type Answers<T> = Vec<Result<T, ApiError>>;
 
 #[derive(Deserialize)]
 struct Answer<T> {
@@ -24,7 +24,7 @@ struct ErrorObject {
     data: Option<Value>,
 }
 
-impl From<ErrorObject> for Refusal {
+impl From<ErrorObject> for ApiError {
     fn from(error: ErrorObject) -> Self {
         Self::from_error(error.code, &error.message, error.data.as_ref())
     }
@@ -39,14 +39,14 @@ pub fn encode_request(id: u64, method: &str, params: Value) -> Vec<u8> {
 ///
 /// # Errors
 /// Fails if the body is not a valid response of the expected type.
-pub fn decode_response<T: DeserializeOwned>(body: &[u8]) -> serde_json::Result<Result<T, Refusal>> {
+pub fn decode_response<T: DeserializeOwned>(body: &[u8]) -> serde_json::Result<Result<T, ApiError>> {
     match parse_envelope(body)? {
         Ok(result) => serde_json::from_value(result).map(Ok),
         Err(refusal) => Ok(Err(refusal)),
     }
 }
 
-fn parse_envelope(body: &[u8]) -> serde_json::Result<Result<Value, Refusal>> {
+fn parse_envelope(body: &[u8]) -> serde_json::Result<Result<Value, ApiError>> {
     let answer: Answer<Value> = serde_json::from_slice(body)?;
     Ok(answer.error.map_or(Ok(answer.result.unwrap_or(Value::Null)), |error| Err(error.into())))
 }
@@ -66,7 +66,7 @@ pub fn encode_batch_request(method: &str, params: impl Iterator<Item = Value>) -
 pub fn decode_batch_response<T: DeserializeOwned>(
     body: &[u8],
     calls: usize,
-) -> serde_json::Result<Result<Answers<T>, Refusal>> {
+) -> serde_json::Result<Result<Answers<T>, ApiError>> {
     if body.starts_with(b"{")
         && let Ok(Err(refusal)) = parse_envelope(body)
     {

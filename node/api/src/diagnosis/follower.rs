@@ -5,16 +5,16 @@
 
 use super::is_member;
 use crate::codes;
-use crate::types::{CommitteeView, Concern, ErrorCode, Refusal};
+use crate::types::{ApiError, CommitteeView, Concern, ErrorCode};
 
 /// Returns the error for a request that needs the responses of a quorum, if a follower has `reached` fewer members.
-pub fn unreachable_quorum_error(reached: usize, members: usize, quorum: usize) -> Option<Refusal> {
+pub fn unreachable_quorum_error(reached: usize, members: usize, quorum: usize) -> Option<ApiError> {
     (reached < quorum).then(|| {
         let message = format!(
             "this node is a follower that reaches {reached} of {members} members, but the request needs {quorum}: \
              query a member"
         );
-        Refusal::new(ErrorCode::NotReady, message)
+        ApiError::new(ErrorCode::NotReady, message)
     })
 }
 

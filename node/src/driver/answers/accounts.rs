@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::bounded;
-use synod_api::types::{AccountView, BlockReference, ErrorCode, ProofView, Refusal};
+use synod_api::types::{AccountView, ApiError, BlockReference, ErrorCode, ProofView};
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::AccountProof;
 use synod_ledger::state::StateRead;
@@ -19,13 +19,13 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 const PROOF_RETRY_DELAY: Duration = Duration::from_millis(10);
 
 impl AccountApi for NodeBackend {
-    fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, Refusal> {
+    fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, ApiError> {
         let block = self.resolve_block(at.unwrap_or(BlockReference::Latest))?;
-        let view = self.chain.reader().view_at(block.0).map_err(refusals::no_state)?;
+        let view = self.chain.reader().view_at(block.0).map_err(errors::no_state)?;
         // States are read by height, so a reverted block would otherwise be reported with the balance of
         // another branch.
         if !self.chain.is_on_best_chain(block.0, block.1) {
-            return Err(refusals::not_on_best_chain(block.1));
+            return Err(errors::not_on_best_chain(block.1));
         }
         let account = view.account(&address);
         let immature = self.immature_rewards(&view, block.0, address);
@@ -44,7 +44,7 @@ impl AccountApi for NodeBackend {
         })
     }
 
-    fn proof(&self, address: Address, with_epochs: bool) -> Result<ProofView, Refusal> {
+    fn proof(&self, address: Address, with_epochs: bool) -> Result<ProofView, ApiError> {
         let (proof, certificate) = self.certified_proof(address)?;
         let epochs = match &certificate {
             Some(certificate) if with_epochs => {
@@ -71,8 +71,8 @@ impl AccountApi for NodeBackend {
 impl NodeBackend {
     /// Returns an account proof at the chain tip, with the tip's finality certificate. Under EPaxos, only
     /// some blocks have their own certificate, so the proof is retried at later tips until a timeout.
-    fn certified_proof(&self, address: Address) -> Result<(AccountProof, Option<Certificate>), Refusal> {
-        let busy = || Refusal::new(ErrorCode::Busy, "the ledger is busy").hint("try again in a few seconds");
+    fn certified_proof(&self, address: Address) -> Result<(AccountProof, Option<Certificate>), ApiError> {
+        let busy = || ApiError::new(ErrorCode::Busy, "the ledger is busy").hint("try again in a few seconds");
         let begun = Instant::now();
         loop {
             let (reply, answer) = bounded(1);

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use alloy_primitives::U256;
-use synod_api::types::{ActiveBlocks, BlockReference, BlockView, Refusal};
+use synod_api::types::{ActiveBlocks, ApiError, BlockReference, BlockView};
 use synod_ledger::{Executed, SharedReceipts};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{Block, BlockHash, Height};
@@ -33,7 +33,7 @@ impl BlockApi for NodeBackend {
         self.chain.reader().recent_blocks_with_receipts(heights)
     }
 
-    fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, Refusal> {
+    fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, ApiError> {
         let (height, hash) = self.resolve_block(reference)?;
         let block = self.block_of(height, hash)?;
         let is_best = self.chain.is_on_best_chain(height, hash);
@@ -46,12 +46,12 @@ impl BlockApi for NodeBackend {
         Ok(BlockView { depth, settled, work, reward, ..BlockView::new(&block, full, self.genesis_hash()) })
     }
 
-    fn whole_block(&self, reference: BlockReference) -> Result<Arc<Block>, Refusal> {
+    fn whole_block(&self, reference: BlockReference) -> Result<Arc<Block>, ApiError> {
         let (height, hash) = self.resolve_block(reference)?;
         self.block_of(height, hash)
     }
 
-    fn block_head(&self, reference: BlockReference) -> Result<Block, Refusal> {
+    fn block_head(&self, reference: BlockReference) -> Result<Block, ApiError> {
         let (height, hash) = self.resolve_block(reference)?;
         match self.chain.reader().recent_block(&hash) {
             Some(block) if height > self.chain.history_base() => Ok(block.without_transactions()),
@@ -59,19 +59,19 @@ impl BlockApi for NodeBackend {
         }
     }
 
-    fn block_receipts(&self, block: &Block) -> Result<SharedReceipts, Refusal> {
+    fn block_receipts(&self, block: &Block) -> Result<SharedReceipts, ApiError> {
         let height = block.height();
         let hash = block.hash();
-        let receipts = self.chain.reader().cached_receipts(block).map_err(refusals::internal)?;
+        let receipts = self.chain.reader().cached_receipts(block).map_err(errors::internal)?;
         // Checked after the read: the receipts belong to this block only if it is still on the best chain.
         if self.chain.is_on_best_chain(height, hash) {
             Ok(receipts.unwrap_or_else(|| Vec::new().into()))
         } else {
-            Err(refusals::not_on_best_chain(hash))
+            Err(errors::not_on_best_chain(hash))
         }
     }
 
-    fn headers(&self, from: Height, count: u32) -> Result<Vec<[u8; HEADER_LENGTH]>, Refusal> {
+    fn headers(&self, from: Height, count: u32) -> Result<Vec<[u8; HEADER_LENGTH]>, ApiError> {
         let tip = self.chain.reader().head().height();
         let end = from.0.saturating_add(u64::from(count)).min(tip.0.saturating_add(1));
         let mut headers = Vec::new();
@@ -79,19 +79,19 @@ impl BlockApi for NodeBackend {
             return Err(pruned_block_error(kept));
         }
         for height in from.0..end {
-            let header = self.chain.reader().header_at(Height(height)).map_err(refusals::internal)?;
+            let header = self.chain.reader().header_at(Height(height)).map_err(errors::internal)?;
             let Some(header) = header else { break };
             headers.push(header.to_bytes());
         }
         Ok(headers)
     }
 
-    fn active_blocks(&self, count: u32, below: Option<Height>) -> Result<ActiveBlocks, Refusal> {
+    fn active_blocks(&self, count: u32, below: Option<Height>) -> Result<ActiveBlocks, ApiError> {
         let reader = self.chain.reader();
         let head = reader.head();
         let last_below = |below: Height| {
             let highest = Height(below.0.saturating_sub(1)).min(head.height());
-            reader.last_active_block(highest).map_err(refusals::internal)
+            reader.last_active_block(highest).map_err(errors::internal)
         };
         let mut blocks = Vec::new();
         let mut transactions = 0;
@@ -100,10 +100,8 @@ impl BlockApi for NodeBackend {
             && blocks.len() < count as usize
             && transactions < PAGE_TRANSACTIONS
         {
-            let block = reader
-                .cached_block_at(height)
-                .map_err(refusals::internal)?
-                .ok_or_else(chain_changed_error)?;
+            let block =
+                reader.cached_block_at(height).map_err(errors::internal)?.ok_or_else(chain_changed_error)?;
             transactions += block.transactions.len();
             blocks.push(views::summary(&block));
             next = last_below(height)?;
@@ -123,7 +121,7 @@ impl BlockApi for NodeBackend {
 
 impl NodeBackend {
     /// Resolves a block reference to a height and a hash.
-    pub(super) fn resolve_block(&self, reference: BlockReference) -> Result<(Height, BlockHash), Refusal> {
+    pub(super) fn resolve_block(&self, reference: BlockReference) -> Result<(Height, BlockHash), ApiError> {
         let height = match reference {
             BlockReference::Latest => {
                 let head = self.chain.reader().head();
@@ -136,16 +134,16 @@ impl NodeBackend {
             BlockReference::Hash(hash) => {
                 // Ethereum tools show block hashes in reverse byte order, so accept both orders.
                 for hash in [hash, hash.reversed()] {
-                    if let Some(block) = self.chain.cached_block(hash).map_err(refusals::internal)? {
+                    if let Some(block) = self.chain.cached_block(hash).map_err(errors::internal)? {
                         return Ok((block.height(), hash));
                     }
                 }
                 let damage = self.chain.reader().damaged_table();
-                return Err(damage.map_or_else(|| self.missing_block_error(&reference), refusals::internal));
+                return Err(damage.map_or_else(|| self.missing_block_error(&reference), errors::internal));
             }
         };
         let is_kept = || height == Height(0) || height >= self.chain.history_base();
-        let header = self.chain.reader().header_at(height).map_err(refusals::internal)?;
+        let header = self.chain.reader().header_at(height).map_err(errors::internal)?;
         match header {
             Some(header) if is_kept() => Ok((height, header.hash())),
             _ => Err(self.missing_block_error(&BlockReference::Height(height))),
@@ -158,33 +156,33 @@ impl NodeBackend {
     }
 
     /// Returns the RPC error for a block that is pruned or unknown.
-    fn missing_block_error(&self, reference: &BlockReference) -> Refusal {
+    fn missing_block_error(&self, reference: &BlockReference) -> ApiError {
         match (self.oldest_kept_height(), reference) {
             (Some(kept), BlockReference::Height(height)) if *height < kept => pruned_block_error(kept),
             (Some(kept), BlockReference::Hash(_)) => {
-                let refusal = refusals::no_block(reference);
+                let refusal = errors::no_block(reference);
                 let message = format!("{} from height {kept} on; earlier blocks are pruned", refusal.message);
-                Refusal { message, ..refusal }.hint("query a node that has the whole chain")
+                ApiError { message, ..refusal }.hint("query a node that has the whole chain")
             }
-            _ => refusals::no_block(reference),
+            _ => errors::no_block(reference),
         }
     }
 
     /// Reads the block with this height and hash. Tries the faster lookup by height first, since most
     /// requested blocks are on the best chain.
-    fn block_of(&self, height: Height, hash: BlockHash) -> Result<Arc<Block>, Refusal> {
+    fn block_of(&self, height: Height, hash: BlockHash) -> Result<Arc<Block>, ApiError> {
         let reader = self.chain.reader();
         if (Height(1)..=reader.base()).contains(&height) {
             return Err(self.missing_block_error(&BlockReference::Height(height)));
         }
-        match reader.cached_block_at(height).map_err(refusals::internal)? {
+        match reader.cached_block_at(height).map_err(errors::internal)? {
             Some(block) if block.hash() == hash => Ok(block),
             _ => self.read_block(hash),
         }
     }
 
-    pub(super) fn read_block(&self, hash: BlockHash) -> Result<Arc<Block>, Refusal> {
-        let block = self.chain.cached_block(hash).map_err(refusals::internal)?;
+    pub(super) fn read_block(&self, hash: BlockHash) -> Result<Arc<Block>, ApiError> {
+        let block = self.chain.cached_block(hash).map_err(errors::internal)?;
         block.ok_or_else(|| {
             // For the block of the snapshot that the node started from, only the header is stored.
             let height = self.chain.reader().recent_block(&hash).map(|block| block.height());

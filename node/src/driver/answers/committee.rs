@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use synod_api::types::{
-    BlockReference, CertificateView, CommitteeView, ErrorCode, EvidenceView, ListedAccountView,
-    ListedNodeView, ReadIndexView, ReadinessView, Refusal, RulesView,
+    ApiError, BlockReference, CertificateView, CommitteeView, ErrorCode, EvidenceView, ListedAccountView,
+    ListedNodeView, ReadIndexView, ReadinessView, RulesView,
 };
 use synod_ledger::execution::lists::{self, Listing, Register};
 use synod_ledger::state::StateRead;
@@ -23,12 +23,12 @@ impl CommitteeApi for NodeBackend {
         self.rpc_backend.committee().is_some()
     }
 
-    fn validators(&self) -> Result<CommitteeView, Refusal> {
+    fn validators(&self) -> Result<CommitteeView, ApiError> {
         let rpc_backend = self.committee()?;
         Ok(rpc_backend.view(&self.peers, &self.chain.reader().head()))
     }
 
-    fn certificate(&self, at: Option<BlockReference>) -> Result<CertificateView, Refusal> {
+    fn certificate(&self, at: Option<BlockReference>) -> Result<CertificateView, ApiError> {
         let rpc_backend = self.committee()?;
         let tip = self.chain.reader().head().height();
         let height = match at {
@@ -43,7 +43,7 @@ impl CommitteeApi for NodeBackend {
         {
             return Ok(certificate);
         }
-        Err(Refusal::new(ErrorCode::NotFound, format!("block {height} is not certified yet"))
+        Err(ApiError::new(ErrorCode::NotFound, format!("block {height} is not certified yet"))
             .hint("run `synod chain status` to see the last final block"))
     }
 
@@ -55,15 +55,15 @@ impl CommitteeApi for NodeBackend {
         Some(self.rpc_backend.committee()?.certificates.covering(height)?.to_bytes().into())
     }
 
-    fn epoch_ends(&self, epochs: Range<Epoch>) -> Result<Vec<Bytes>, Refusal> {
+    fn epoch_ends(&self, epochs: Range<Epoch>) -> Result<Vec<Bytes>, ApiError> {
         let ends = self.committee()?.ends_of(epochs).unwrap_or_default();
         Ok(ends.iter().map(|end| end.to_bytes().into()).collect())
     }
 
-    fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal> {
+    fn evidence(&self) -> Result<Vec<EvidenceView>, ApiError> {
         self.committee()?.evidence_folder.all().map_err(|error| {
             tracing::error!(%error, "evidence/ cannot be read");
-            Refusal::new(
+            ApiError::new(
                 ErrorCode::Internal,
                 "this node's evidence cannot be read; see the node's log for the reason",
             )
@@ -78,12 +78,12 @@ impl CommitteeApi for NodeBackend {
         Box::pin(async move { self.committee()?.readiness.query_members().await })
     }
 
-    fn rules(&self, only: Option<Address>, at: Option<BlockReference>) -> Result<RulesView, Refusal> {
+    fn rules(&self, only: Option<Address>, at: Option<BlockReference>) -> Result<RulesView, ApiError> {
         let (height, hash) = self.resolve_block(at.unwrap_or(BlockReference::Latest))?;
         let reader = self.chain.reader();
-        let block = reader.state_at(height).map_err(refusals::no_state)?;
+        let block = reader.state_at(height).map_err(errors::no_state)?;
         if block.hash != hash {
-            return Err(refusals::not_on_best_chain(hash));
+            return Err(errors::not_on_best_chain(hash));
         }
         let rules = reader.rules_after(&block);
         let state = &block.view;
@@ -115,7 +115,7 @@ impl CommitteeApi for NodeBackend {
 }
 
 impl NodeBackend {
-    fn committee(&self) -> Result<&CommitteeBackend, Refusal> {
-        self.rpc_backend.committee().ok_or_else(Refusal::no_committee)
+    fn committee(&self) -> Result<&CommitteeBackend, ApiError> {
+        self.rpc_backend.committee().ok_or_else(ApiError::no_committee)
     }
 }

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use synod_api::types::{
-    BlockReference, CallView, CodeView, ConsoleOutput, ErrorCode, EstimateView, HaltKind, LogItem, LogView,
-    LogsFilter, LogsPage, LogsRequest, Refusal, StorageView, revert_reason,
+    ApiError, BlockReference, CallView, CodeView, ConsoleOutput, ErrorCode, EstimateView, HaltKind, LogItem,
+    LogView, LogsFilter, LogsPage, LogsRequest, StorageView, revert_reason,
 };
 use synod_ledger::call_at_block::{At, Bounds, CODE_RELOADS, CallError};
 use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, LogsError, PAGE_LOGS, each_matching};
@@ -13,7 +13,7 @@ use synod_ledger::simulated_blocks::{Base, Plan, SimulatedBlock};
 use synod_ledger::state::StateRead;
 use synod_types::{Address, B256, Block, BlockHash, Height, Log, U256};
 use synod_vm::tracer::Tracer;
-use synod_vm::{Estimate, Execution, Halt, Host, Refusal as Refused, Status, Transaction, gas};
+use synod_vm::{Estimate, Execution, Halt, Host, InvalidTransaction, Status, Transaction, gas};
 
 use super::backend::NodeBackend;
 use super::console::ConsoleTracer;
@@ -29,7 +29,7 @@ pub(super) const SHRINK: &str = "turn on the compiler's optimiser (solc --optimi
 const LOGS: u32 = 1_000;
 
 impl ContractApi for NodeBackend {
-    fn call(&self, simulation: &Simulation) -> Result<CallView, Refusal> {
+    fn call(&self, simulation: &Simulation) -> Result<CallView, ApiError> {
         let (outcome, console) = self.simulate_with_tracer(simulation, ConsoleTracer::default())?;
         let execution = outcome.answer;
         Ok(CallView {
@@ -46,7 +46,7 @@ impl ContractApi for NodeBackend {
         })
     }
 
-    fn estimate_gas(&self, simulation: &Simulation) -> Result<EstimateView, Refusal> {
+    fn estimate_gas(&self, simulation: &Simulation) -> Result<EstimateView, ApiError> {
         let ceiling = self.gas_ceiling(simulation);
         let mut simulation = simulation.clone();
         simulation.call.gas_limit = Some(ceiling.gas());
@@ -64,7 +64,7 @@ impl ContractApi for NodeBackend {
         self.gas_ceiling(simulation).gas()
     }
 
-    fn simulate(&self, plan: &Plan, at: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, Refusal> {
+    fn simulate(&self, plan: &Plan, at: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, ApiError> {
         let reader = self.chain.reader();
         let Some(at) = at else {
             let next = self.pending_block_context();
@@ -86,7 +86,7 @@ impl ContractApi for NodeBackend {
         ran.answer.map_err(simulation_error)
     }
 
-    fn logs(&self, request: LogsRequest) -> Result<LogsPage, Refusal> {
+    fn logs(&self, request: LogsRequest) -> Result<LogsPage, ApiError> {
         let head = self.chain.reader().head().height();
         let to = request.to_height.unwrap_or(head).min(head);
         let from = match &request.cursor {
@@ -95,7 +95,7 @@ impl ContractApi for NodeBackend {
         };
         let limit = request.limit.unwrap_or(LOGS) as usize;
         if limit == 0 || limit > PAGE_LOGS {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::LimitExceeded,
                 format!("limit must be from 1 to {PAGE_LOGS}"),
             )
@@ -107,11 +107,11 @@ impl ContractApi for NodeBackend {
         Ok(LogsPage { logs: page.logs.into_iter().map(log_item).collect(), next_cursor, height: head })
     }
 
-    fn code(&self, address: Address, at: Option<BlockReference>) -> Result<CodeView, Refusal> {
+    fn code(&self, address: Address, at: Option<BlockReference>) -> Result<CodeView, ApiError> {
         let (height, hash) = self.resolve_block(at.unwrap_or(BlockReference::Latest))?;
-        let read = self.chain.reader().code(height, &address).map_err(refusals::no_state)?;
+        let read = self.chain.reader().code(height, &address).map_err(errors::no_state)?;
         if read.block_hash != hash {
-            return Err(refusals::not_on_best_chain(hash));
+            return Err(errors::not_on_best_chain(hash));
         }
         let (code_hash, code) =
             read.answer.map_or((None, Default::default()), |(hash, code)| (Some(hash), code));
@@ -123,11 +123,11 @@ impl ContractApi for NodeBackend {
         address: Address,
         slot: B256,
         at: Option<BlockReference>,
-    ) -> Result<StorageView, Refusal> {
+    ) -> Result<StorageView, ApiError> {
         let (height, hash) = self.resolve_block(at.unwrap_or(BlockReference::Latest))?;
-        let read = self.chain.reader().slot(height, &address, &slot).map_err(refusals::no_state)?;
+        let read = self.chain.reader().slot(height, &address, &slot).map_err(errors::no_state)?;
         if read.block_hash != hash {
-            return Err(refusals::not_on_best_chain(hash));
+            return Err(errors::not_on_best_chain(hash));
         }
         let value = B256::from(read.answer);
         Ok(StorageView { address, slot, value, height: read.height, block_hash: read.block_hash })
@@ -142,7 +142,7 @@ impl NodeBackend {
         &self,
         simulation: &Simulation,
         tracer: T,
-    ) -> Result<(At<Execution>, T), Refusal> {
+    ) -> Result<(At<Execution>, T), ApiError> {
         let reader = self.chain.reader();
         let transaction = self.to_vm_transaction(simulation);
         let query = CallQuery { call: &transaction, overrides: simulation.overrides.as_ref() };
@@ -167,7 +167,7 @@ impl NodeBackend {
         GasCeiling::lowest(&self.intake.pool.rules().limits, affordable, simulation.call.gas_limit)
     }
 
-    fn search_gas_limit(&self, simulation: &Simulation) -> Result<EstimateView, Refusal> {
+    fn search_gas_limit(&self, simulation: &Simulation) -> Result<EstimateView, ApiError> {
         let reader = self.chain.reader();
         let transaction = self.to_vm_transaction(simulation);
         let query = CallQuery { call: &transaction, overrides: simulation.overrides.as_ref() };
@@ -254,7 +254,7 @@ impl NodeBackend {
     pub(super) fn run_within_rpc_limits<T>(
         &self,
         ask: impl FnOnce(&Bounds<'_>) -> Result<T, CallError>,
-    ) -> Result<T, Refusal> {
+    ) -> Result<T, ApiError> {
         run_with_limits(self.simulation_gas_limit(), TIME, ask)
     }
 
@@ -265,7 +265,7 @@ impl NodeBackend {
         block: &Block,
         joins: bool,
         asked: &LogsFilter,
-    ) -> Result<Option<(Vec<LogItem>, bool)>, Refusal> {
+    ) -> Result<Option<(Vec<LogItem>, bool)>, ApiError> {
         let asked = ledger_filter(asked);
         let bound = &block.commitment;
         if !asked.may_match(&bound.logs_bloom) {
@@ -294,7 +294,7 @@ fn run_with_limits<T>(
     gas: u64,
     time: Duration,
     ask: impl FnOnce(&Bounds<'_>) -> Result<T, CallError>,
-) -> Result<T, Refusal> {
+) -> Result<T, ApiError> {
     let begun = Instant::now();
     let is_time_up = || begun.elapsed() > time;
     ask(&Bounds { gas, memory_bytes: MEMORY_BYTES, is_time_up: &is_time_up }).map_err(simulation_error)
@@ -302,8 +302,8 @@ fn run_with_limits<T>(
 
 /// Fails if the simulation did not run at block `wanted`, because a reorganisation removed that block during
 /// the request.
-fn ensure_ran_at_block<T>(outcome: &At<T>, wanted: BlockHash) -> Result<(), Refusal> {
-    if outcome.block_hash == wanted { Ok(()) } else { Err(refusals::not_on_best_chain(wanted)) }
+fn ensure_ran_at_block<T>(outcome: &At<T>, wanted: BlockHash) -> Result<(), ApiError> {
+    if outcome.block_hash == wanted { Ok(()) } else { Err(errors::not_on_best_chain(wanted)) }
 }
 
 /// Returns the revert or halt reason of a failed execution.
@@ -348,54 +348,56 @@ pub(super) fn log_item(found: FoundLog) -> LogItem {
     }
 }
 
-fn parse_cursor(text: &str) -> Result<LogPlace, Refusal> {
+fn parse_cursor(text: &str) -> Result<LogPlace, ApiError> {
     let place = text.split_once('.').and_then(|(height, index)| {
         Some(LogPlace { height: Height(height.parse().ok()?), index: index.parse().ok()? })
     });
-    place.ok_or_else(|| Refusal::new(ErrorCode::Malformed, "the cursor does not come from synod_logs"))
+    place.ok_or_else(|| ApiError::new(ErrorCode::Malformed, "the cursor does not come from synod_logs"))
 }
 
-fn logs_error(error: LogsError) -> Refusal {
+fn logs_error(error: LogsError) -> ApiError {
     match error {
-        LogsError::NotIndexed(_) => Refusal::new(ErrorCode::NotReady, error.to_string())
+        LogsError::NotIndexed(_) => ApiError::new(ErrorCode::NotReady, error.to_string())
             .hint("query recent blocks, or try again in a few seconds"),
         LogsError::Pruned(kept) => pruned_block_error(kept),
-        LogsError::Store(_) | LogsError::History(_) => refusals::internal(error),
+        LogsError::Store(_) | LogsError::History(_) => errors::internal(error),
     }
 }
 
 /// Returns the RPC error for a simulation that could not be run.
-fn simulation_error(error: CallError) -> Refusal {
+fn simulation_error(error: CallError) -> ApiError {
     match error {
-        CallError::NoState(error) => refusals::no_state(error),
+        CallError::NoState(error) => errors::no_state(error),
         CallError::Refused(refused) => {
             let (code, hint) = rejection_code_and_hint(&refused);
-            Refusal::new(code, refused.to_string()).hint(hint)
+            ApiError::new(code, refused.to_string()).hint(hint)
         }
-        CallError::Stopped => Refusal::new(ErrorCode::LimitExceeded, error.to_string()).hint(format!(
+        CallError::Stopped => ApiError::new(ErrorCode::LimitExceeded, error.to_string()).hint(format!(
             "split the work: every node limits a call to {} s, {} MiB and {CODE_RELOADS} reloads of contract code",
             TIME.as_secs(),
             MEMORY_BYTES >> 20
         )),
-        CallError::Crowded => Refusal::new(ErrorCode::LimitExceeded, error.to_string())
+        CallError::Crowded => ApiError::new(ErrorCode::LimitExceeded, error.to_string())
             .hint("try again when the pending transactions are in a block"),
-        CallError::Plan(_) => Refusal::new(ErrorCode::Malformed, error.to_string()),
-        CallError::Moved => Refusal::new(ErrorCode::Busy, error.to_string()).hint("try again"),
-        CallError::Store(_) | CallError::History(_) => refusals::internal(error),
+        CallError::Plan(_) => ApiError::new(ErrorCode::Malformed, error.to_string()),
+        CallError::Moved => ApiError::new(ErrorCode::Busy, error.to_string()).hint("try again"),
+        CallError::Store(_) | CallError::History(_) => errors::internal(error),
     }
 }
 
-fn rejection_code_and_hint(refused: &Refused) -> (ErrorCode, &'static str) {
+fn rejection_code_and_hint(refused: &InvalidTransaction) -> (ErrorCode, &'static str) {
     match refused {
-        Refused::InsufficientFunds { .. } => {
+        InvalidTransaction::InsufficientFunds { .. } => {
             (ErrorCode::InsufficientFunds, "lower the value, or call from an account with a higher balance")
         }
-        Refused::IntrinsicGasTooLow { .. } => (ErrorCode::GasTooLow, "raise the gas limit"),
-        Refused::FeeBelowBaseFee { .. } => (ErrorCode::FeeTooLow, "raise the fee, or leave it out"),
-        Refused::InitCodeTooLong { .. } => (ErrorCode::TooLarge, SHRINK),
-        Refused::NonceTooLow { .. } => (ErrorCode::NonceTooLow, "leave the nonce out"),
-        Refused::NonceTooHigh { .. } => (ErrorCode::NonceTooHigh, "leave the nonce out"),
-        Refused::NoDelegation => {
+        InvalidTransaction::IntrinsicGasTooLow { .. } => (ErrorCode::GasTooLow, "raise the gas limit"),
+        InvalidTransaction::FeeBelowBaseFee { .. } => {
+            (ErrorCode::FeeTooLow, "raise the fee, or leave it out")
+        }
+        InvalidTransaction::InitCodeTooLong { .. } => (ErrorCode::TooLarge, SHRINK),
+        InvalidTransaction::NonceTooLow { .. } => (ErrorCode::NonceTooLow, "leave the nonce out"),
+        InvalidTransaction::NonceTooHigh { .. } => (ErrorCode::NonceTooHigh, "leave the nonce out"),
+        InvalidTransaction::NoDelegation => {
             (ErrorCode::Malformed, "omit the authorizations, or use a network that runs the Osaka fork")
         }
         _ => (ErrorCode::Malformed, "see synod_call's parameters"),

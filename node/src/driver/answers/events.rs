@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use synod_api::types::{ErrorCode, Event, EventKind, RecentView, Refusal};
+use synod_api::types::{ApiError, ErrorCode, Event, EventKind, RecentView};
 use synod_ledger::SharedReceipts;
 use synod_ledger::logs::FoundLog;
 use synod_types::{Block, BlockHash};
@@ -13,7 +13,7 @@ use crate::rpc::backend::{BlockApi, Boundary, ChangesQuery, EventApi};
 use crate::rpc::changes;
 
 impl EventApi for NodeBackend {
-    fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal> {
+    fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, ApiError> {
         let tips = *self.chain.tips().borrow();
         let end = match query.boundary {
             Boundary::Head => tips.head.height,
@@ -62,7 +62,7 @@ impl EventApi for NodeBackend {
         &self,
         query: ChangesQuery,
         visited_branches: &mut u64,
-    ) -> Result<Vec<Event>, Refusal> {
+    ) -> Result<Vec<Event>, ApiError> {
         let steps = self.chain.abandoned.steps_to_next_abandoned_tip(
             &*self.chain,
             query.after,
@@ -109,7 +109,7 @@ impl EventApi for NodeBackend {
 impl NodeBackend {
     /// Returns the receipts of a block that a subscriber is about to see. Fails with `busy` if the block has just
     /// left the chain, so that the subscription computes its path again.
-    pub(super) fn receipts_of_new_block(&self, block: &Block) -> Result<SharedReceipts, Refusal> {
+    pub(super) fn receipts_of_new_block(&self, block: &Block) -> Result<SharedReceipts, ApiError> {
         self.block_receipts(block).map_err(|refusal| match refusal.code {
             ErrorCode::NotFound => changes::chain_changed_error(),
             _ => refusal,

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use synod_api::types::{
-    ErrorCode, HistoryItem, HistoryKind, HistoryKinds, HistoryPage, NonceUse, NonceUsesPage, Refusal,
+    ApiError, ErrorCode, HistoryItem, HistoryKind, HistoryKinds, HistoryPage, NonceUse, NonceUsesPage,
 };
 use synod_ledger::account_history::{Movement, MovementKind, MovementPlace, Movements};
 use synod_ledger::state::{StateRead, View};
@@ -36,7 +36,7 @@ impl HistoryApi for NodeBackend {
         cursor: Option<&str>,
         limit: u32,
         kinds: HistoryKinds,
-    ) -> Result<HistoryPage, Refusal> {
+    ) -> Result<HistoryPage, ApiError> {
         let limit = limit as usize;
         let reader = self.chain.reader();
         let wanted = movement_filter(kinds);
@@ -55,7 +55,7 @@ impl HistoryApi for NodeBackend {
         let searched = if is_distinct { SEARCHED_TRANSFERS } else { limit };
         let movements =
             last.map_or(Ok(Vec::new()), |last| reader.movements(&account, wanted, last, searched));
-        let mut movements = movements.map_err(refusals::internal)?;
+        let mut movements = movements.map_err(errors::internal)?;
         if is_distinct {
             let mut tokens = BTreeSet::new();
             movements
@@ -88,7 +88,7 @@ impl HistoryApi for NodeBackend {
         let base_height = reader.base();
         // A pruned node ends the history with an opening balance, so that the items still add up.
         if wanted.money && next_cursor.is_none() && base_height > Height(0) {
-            let header = reader.header_at(base_height).map_err(refusals::internal)?;
+            let header = reader.header_at(base_height).map_err(errors::internal)?;
             let (hash, seconds) =
                 header.map(|header| (header.hash(), u64::from(header.time))).unwrap_or_default();
             let opening =
@@ -103,7 +103,7 @@ impl HistoryApi for NodeBackend {
         sender: Address,
         nonces: &[u64],
         cursor: Option<&str>,
-    ) -> Result<NonceUsesPage, Refusal> {
+    ) -> Result<NonceUsesPage, ApiError> {
         let from = cursor.map(read_nonce_cursor).transpose()?;
         let reader = self.chain.reader();
         let head = reader.head();
@@ -115,7 +115,7 @@ impl HistoryApi for NodeBackend {
         let used = match result {
             Ok(used) => used,
             Err(SearchError::ChainChanged) => return Err(chain_changed_error()),
-            Err(error) => return Err(refusals::internal(error)),
+            Err(error) => return Err(errors::internal(error)),
         };
         let item = |UsedNonce { nonce, id, height, index, is_authorization }| NonceUse {
             nonce,
@@ -153,15 +153,15 @@ impl NodeBackend {
         movements: &[Movement],
         tip: Height,
         reads: &mut usize,
-    ) -> Result<Vec<HistoryItem>, Refusal> {
+    ) -> Result<Vec<HistoryItem>, ApiError> {
         let reader = self.chain.reader();
         let height = movements[0].place.height;
-        let Some(block) = reader.cached_block_at(height).map_err(refusals::internal)? else {
+        let Some(block) = reader.cached_block_at(height).map_err(errors::internal)? else {
             return Ok(Vec::new());
         };
         let by_transaction = || movements.chunk_by(|left, right| left.place.index == right.place.index);
         let indexes: Vec<u32> = by_transaction().map(|some| some[0].place.index).collect();
-        let receipts = reader.receipts_of(&block, &indexes).map_err(refusals::internal)?;
+        let receipts = reader.receipts_of(&block, &indexes).map_err(errors::internal)?;
         let hash = block.hash();
         let time = block.time();
         *reads += block.transactions.len()
@@ -249,7 +249,7 @@ fn blank_item(
     }
 }
 
-fn read_cursor(text: &str, kinds: HistoryKinds) -> Result<HistoryCursor, Refusal> {
+fn read_cursor(text: &str, kinds: HistoryKinds) -> Result<HistoryCursor, ApiError> {
     let read = || {
         let (height, index, part, money) = match (kinds, &text.split('.').collect::<Vec<_>>()[..]) {
             (HistoryKinds::Transactions, [height, index]) => (*height, *index, "0", "0"),
@@ -264,14 +264,15 @@ fn read_cursor(text: &str, kinds: HistoryKinds) -> Result<HistoryCursor, Refusal
         Some(HistoryCursor { place, money: money.parse().ok()? })
     };
     read().ok_or_else(|| {
-        Refusal::new(ErrorCode::Malformed, "the cursor does not come from synod_history with these kinds")
+        ApiError::new(ErrorCode::Malformed, "the cursor does not come from synod_history with these kinds")
     })
 }
 
-fn read_nonce_cursor(text: &str) -> Result<Continuation, Refusal> {
+fn read_nonce_cursor(text: &str) -> Result<Continuation, ApiError> {
     let read = || {
         let (nonce, height) = text.split_once('.')?;
         Some(Continuation { nonce: nonce.parse().ok()?, height: Height(height.parse().ok()?) })
     };
-    read().ok_or_else(|| Refusal::new(ErrorCode::Malformed, "the cursor does not come from synod_nonce_uses"))
+    read()
+        .ok_or_else(|| ApiError::new(ErrorCode::Malformed, "the cursor does not come from synod_nonce_uses"))
 }

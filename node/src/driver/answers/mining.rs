@@ -1,6 +1,6 @@
 //! Handles the requests of external miners.
 
-use synod_api::types::{ErrorCode, Refusal, SolveView, TemplateView};
+use synod_api::types::{ApiError, ErrorCode, SolveView, TemplateView};
 use synod_types::Address;
 use tokio::sync::watch;
 
@@ -40,10 +40,10 @@ impl MiningApi for NodeBackend {
 }
 
 impl NodeBackend {
-    fn mining(&self) -> Result<&MiningBackend, Refusal> {
+    fn mining(&self) -> Result<&MiningBackend, ApiError> {
         self.rpc_backend.mining().ok_or_else(|| {
             let message = "there is no mining here: a committee orders this network";
-            Refusal::new(ErrorCode::Unavailable, message).hint("`synod chain status` shows the ordering")
+            ApiError::new(ErrorCode::Unavailable, message).hint("`synod chain status` shows the ordering")
         })
     }
 }

@@ -4,7 +4,7 @@
 //! The mempool is always read before the tip. If a block arrives between the two reads, its transactions
 //! appear twice, and the ledger skips the duplicates. In the opposite order, they would be missed.
 
-use synod_api::types::Refusal;
+use synod_api::types::ApiError;
 use synod_ledger::call_in_next_block::Next;
 use synod_ledger::state::StateRead;
 use synod_pool::{BlockCapacity, Pool};
@@ -15,11 +15,11 @@ use super::backend::NodeBackend;
 use crate::rpc::backend::{PendingAccount, PendingApi, Simulation};
 
 impl PendingApi for NodeBackend {
-    fn pending_block(&self) -> Result<(Block, Vec<Receipt>), Refusal> {
+    fn pending_block(&self) -> Result<(Block, Vec<Receipt>), ApiError> {
         Ok(self.chain.reader().next_block(self.clock.wall(), self.next_transactions()))
     }
 
-    fn pending_account(&self, address: Address, slot: B256) -> Result<PendingAccount, Refusal> {
+    fn pending_account(&self, address: Address, slot: B256) -> Result<PendingAccount, ApiError> {
         let waiting = nonces_of(&self.intake.pool.lock(), address);
         let next = self.pending_block_context();
         let look = |host: &dyn Host, _: &_| {

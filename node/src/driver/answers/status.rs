@@ -23,8 +23,8 @@ use crate::driver::pow::MiningBackend;
 use crate::driver::pow::time::chain_ahead_warning;
 use crate::driver::stall::Stall;
 use crate::driver::views;
-use crate::test_network::faults;
 use crate::rpc::backend::StatusApi;
+use crate::test_network::faults;
 
 /// Under proof of work, `eth_syncing` reports a few missing blocks only if the tip is older than this many
 /// milliseconds. On a busy chain, every node learns of a block shortly before it has executed it.

@@ -1,6 +1,6 @@
 //! Decides whether this node accepts the operations of [`crate::test_network::controls`], and from whom.
 
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_files::read;
 use synod_types::{B256, Genesis};
 
@@ -28,11 +28,11 @@ impl Secret {
     }
 
     /// Rejects a request that presents another secret.
-    pub(super) fn check(self, presented: B256) -> Result<LoopbackPermit, Refusal> {
+    pub(super) fn check(self, presented: B256) -> Result<LoopbackPermit, ApiError> {
         if constant_time_eq(&self.0, &presented) {
             return Ok(self.1);
         }
-        Err(Refusal::new(ErrorCode::Unavailable, "the secret of the test controls is wrong")
+        Err(ApiError::new(ErrorCode::Unavailable, "the secret of the test controls is wrong")
             .hint("call the evm_*, hardhat_* and anvil_* methods of the network's gateway instead"))
     }
 }

@@ -1,6 +1,6 @@
 //! Traces included transactions and simulated calls.
 
-use synod_api::types::{CONSOLE_ADDRESS, ErrorCode, Refusal, TraceEffects, TraceView, TracedCall};
+use synod_api::types::{ApiError, CONSOLE_ADDRESS, ErrorCode, TraceEffects, TraceView, TracedCall};
 use synod_ledger::call_at_block::Watched;
 use synod_types::{Block, TransactionId};
 use synod_vm::tracer::{CallKind, CallRecord, CallTracer, Tracer};
@@ -18,7 +18,7 @@ const TRACE_BYTES: usize = 4 * 1024 * 1024;
 const PROXY_RESERVE_GAS: u64 = 10_000;
 
 impl TraceApi for NodeBackend {
-    fn trace(&self, id: TransactionId) -> Result<TraceView, Refusal> {
+    fn trace(&self, id: TransactionId) -> Result<TraceView, ApiError> {
         let watched = self.replay_with_tracer(id, CallTracer::new(TRACE_CALLS, TRACE_BYTES))?;
         let Execution { status, gas_used, gas_refunded, .. } = &watched.execution;
         let mut trace = TraceView {
@@ -53,7 +53,7 @@ impl TraceApi for NodeBackend {
 }
 
 impl<T: Tracer> TraceWith<T> for NodeBackend {
-    fn execute_with_tracer(&self, what: &Traced, tracer: T) -> Result<(Execution, T), Refusal> {
+    fn execute_with_tracer(&self, what: &Traced, tracer: T) -> Result<(Execution, T), ApiError> {
         match what {
             Traced::Transaction(id) => {
                 let watched = self.replay_with_tracer(*id, tracer)?;
@@ -70,7 +70,7 @@ impl<T: Tracer> TraceWith<T> for NodeBackend {
         block: &Block,
         tracer: &dyn Fn() -> T,
         each: &mut dyn FnMut(TransactionId, Execution, T) -> bool,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         self.run_within_rpc_limits(|bounds| self.chain.reader().trace_block(block, bounds, tracer, each))
     }
 }
@@ -94,17 +94,17 @@ impl NodeBackend {
         calls[cause].halt_reason().map(str::to_owned)
     }
 
-    fn replay_with_tracer<T: Tracer>(&self, id: TransactionId, tracer: T) -> Result<Watched<T>, Refusal> {
+    fn replay_with_tracer<T: Tracer>(&self, id: TransactionId, tracer: T) -> Result<Watched<T>, ApiError> {
         let watched = self.run_within_rpc_limits(|bounds| self.chain.reader().trace(&id, tracer, bounds))?;
         watched.ok_or_else(|| {
             if let Some(kept) = self.oldest_kept_height() {
                 let pruned = pruned_block_error(kept);
-                return Refusal {
+                return ApiError {
                     message: format!("this transaction is unknown, or {}", pruned.message),
                     ..pruned
                 };
             }
-            Refusal::new(ErrorCode::NotFound, "this transaction is not in any block that this node knows")
+            ApiError::new(ErrorCode::NotFound, "this transaction is not in any block that this node knows")
                 .hint("wait until it is included")
         })
     }

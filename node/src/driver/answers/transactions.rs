@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use synod_api::types::{
-    PoolEntry, PoolView, Refusal, SubmitOutcome, SubmitView, TransactionStatus, TransactionStatusView,
+    ApiError, PoolEntry, PoolView, SubmitOutcome, SubmitView, TransactionStatus, TransactionStatusView,
 };
 use synod_pool::{Listed, Waiting};
 use synod_types::{Address, Block, Transaction, TransactionId};
@@ -32,7 +32,7 @@ impl TransactionApi for NodeBackend {
             {
                 return Ok(included);
             }
-            let submitted = submitted.map_err(|refused| refusals::submission_error(&refused))?;
+            let submitted = submitted.map_err(|refused| errors::submission_error(&refused))?;
             Ok(SubmitView {
                 id: submitted.id,
                 outcome: SubmitOutcome::Pending,
@@ -48,7 +48,7 @@ impl TransactionApi for NodeBackend {
         self.intake.pool.arrivals()
     }
 
-    fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, Refusal> {
+    fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, ApiError> {
         let tip_height = self.chain.reader().head().height();
         let genesis = self.genesis_hash();
         let mut answer = TransactionStatusView {
@@ -71,12 +71,10 @@ impl TransactionApi for NodeBackend {
             // A damaged index table does not matter for a transaction that is still in the mempool. Otherwise
             // retry the lookup, because the transaction may have been included just now.
             Err(_) if self.intake.pool.lock().find(id).is_some() => None,
-            located => {
-                located.or_else(|_| self.chain.reader().transaction(&id)).map_err(refusals::internal)?
-            }
+            located => located.or_else(|_| self.chain.reader().transaction(&id)).map_err(errors::internal)?,
         };
         if let Some(located) = located {
-            let block = self.chain.reader().cached_block_at(located.height).map_err(refusals::internal)?;
+            let block = self.chain.reader().cached_block_at(located.height).map_err(errors::internal)?;
             // A reorganisation between the two reads may have put another block at this height.
             let included = |block: &Block| Some(block.transactions.get(located.index as usize)?.id(genesis));
             let block = block.filter(|block| included(block) == Some(id));
@@ -121,7 +119,7 @@ impl TransactionApi for NodeBackend {
             && pool.waiting(id, self.intake.pool.base_fee()) == Some(Waiting::Turn)
     }
 
-    fn pool(&self, sender: Option<Address>) -> Result<PoolView, Refusal> {
+    fn pool(&self, sender: Option<Address>) -> Result<PoolView, ApiError> {
         let pool = self.intake.pool.lock();
         let now = self.clock.wall();
         let base_fee = self.intake.pool.base_fee();
@@ -145,7 +143,7 @@ impl TransactionApi for NodeBackend {
         })
     }
 
-    fn pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, Refusal> {
+    fn pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, ApiError> {
         let pool = self.intake.pool.lock();
         let listed = |entry: Listed<'_>| {
             let waiting = pool.waiting(entry.transaction.id(), 0);
@@ -168,12 +166,12 @@ impl TransactionApi for NodeBackend {
 
 impl NodeBackend {
     /// Returns the submission response for a transaction that is already in a block, or `None` if it is not.
-    async fn response_if_included(&self, id: TransactionId) -> Result<Option<SubmitView>, Refusal> {
+    async fn response_if_included(&self, id: TransactionId) -> Result<Option<SubmitView>, ApiError> {
         let located = self
             .chain
             .look_up(move |chain| chain.reader().transaction(&id))
             .await
-            .map_err(refusals::internal)?;
+            .map_err(errors::internal)?;
         let tip = self.chain.reader().head().height();
         Ok(located.map(|located| SubmitView {
             id,

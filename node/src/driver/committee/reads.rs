@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use alloy_primitives::Bytes;
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_consensus_core::committee::{MemberIndex, ReadRound, Stand};
 use synod_network::{Demerit, Network, PeerName, Subject};
 use synod_types::{Height, codec};
@@ -32,7 +32,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay before a linearisable read asks a validator for its height again, if it gave no usable response.
 const PAUSE: Duration = Duration::from_millis(50);
 
-type ReadIndexResult = Result<Height, Refusal>;
+type ReadIndexResult = Result<Height, ApiError>;
 
 /// The queue of linearisable reads that are waiting for a read index. Clones share their state.
 pub(in crate::driver) struct LinearisableReads(Arc<ReadService>);
@@ -104,7 +104,7 @@ impl LinearisableReads {
         let must_serve = {
             let mut queue = self.queue();
             if queue.waiting.len() >= WAITING {
-                return Err(Refusal::new(ErrorCode::Busy, "too many reads are already waiting")
+                return Err(ApiError::new(ErrorCode::Busy, "too many reads are already waiting")
                     .hint("try again in a few seconds"));
             }
             queue.waiting.push_back(reply);
@@ -114,7 +114,7 @@ impl LinearisableReads {
             let reads = self.clone();
             crate::tasks::spawn(async move { reads.serve().await });
         }
-        verdict.await.unwrap_or_else(|_| Err(Refusal::internal()))
+        verdict.await.unwrap_or_else(|_| Err(ApiError::internal()))
     }
 
     fn queue(&self) -> MutexGuard<'_, ReadQueue> {
@@ -221,7 +221,7 @@ impl LinearisableReads {
         }
     }
 
-    fn timeout_error(&self, round: &ReadRound) -> Refusal {
+    fn timeout_error(&self, round: &ReadRound) -> ApiError {
         let committee = self.0.shared_epoch.current().committee().clone();
         let sentence = match round.height() {
             Some(height) => {
@@ -234,7 +234,7 @@ impl LinearisableReads {
                 committee.quorum()
             ),
         };
-        Refusal::new(ErrorCode::NotReady, sentence).hint("try again, or query another node")
+        ApiError::new(ErrorCode::NotReady, sentence).hint("try again, or query another node")
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use synod_api::diagnosis::unreachable_quorum_error;
-use synod_api::types::{CertificateView, CommitteeView, MemberView, NoVote, Refusal};
+use synod_api::types::{ApiError, CertificateView, CommitteeView, MemberView, NoVote};
 use synod_consensus_core::committee::{Certificate, MemberIndex, Succession};
 use synod_ledger::Executed;
 use synod_ledger::snapshot::Snapshots;
@@ -98,7 +98,7 @@ impl CommitteeBackend {
     }
 
     /// Returns the height for a linearisable read.
-    pub(in crate::driver) async fn read_index(&self) -> Result<Height, Refusal> {
+    pub(in crate::driver) async fn read_index(&self) -> Result<Height, ApiError> {
         let current = self.shared_epoch.current();
         let committee = current.committee();
         if !self.contacts.is_member(committee.record()) {

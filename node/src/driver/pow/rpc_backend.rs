@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::Sender;
 use synod_api::diagnosis;
 use synod_api::types::{
-    Concern, ErrorCode, MiningView, Refusal, ReorganisationView, SolveOutcome, SolveView, TemplateView,
+    ApiError, Concern, ErrorCode, MiningView, ReorganisationView, SolveOutcome, SolveView, TemplateView,
 };
 use synod_consensus_core::Input;
 use synod_consensus_core::pow::{Outcome, ProofOfWork};
@@ -64,7 +64,7 @@ impl MiningBackend {
         clock: Clock,
         reward_to: Address,
         wait_for_change_of: Option<String>,
-    ) -> Result<TemplateView, Refusal> {
+    ) -> Result<TemplateView, ApiError> {
         let _long_poll =
             if wait_for_change_of.is_some() { Some(self.external_miners.begin_long_poll()) } else { None };
         self.external_miners.note_request(Instant::now());
@@ -87,11 +87,11 @@ impl MiningBackend {
             // Only `synod doctor` can put the data directory into the command that the status offers.
             let is_testnet = chain.reader().genesis().testnet;
             let hint = if is_testnet { warning.hint } else { "`synod doctor` says what to do".to_owned() };
-            return Err(Refusal::new(ErrorCode::NotReady, warning.sentence).hint(hint));
+            return Err(ApiError::new(ErrorCode::NotReady, warning.sentence).hint(hint));
         }
         let _ = tokio::time::timeout(NEW_TIP_TIMEOUT, base.changed()).await;
         self.request_template(reward_to).await?.ok_or_else(|| {
-            Refusal::new(
+            ApiError::new(
                 ErrorCode::NotReady,
                 "the node is still synchronising, so there is no template to mine on",
             )
@@ -99,10 +99,10 @@ impl MiningBackend {
         })
     }
 
-    async fn request_template(&self, reward_to: Address) -> Result<Option<TemplateView>, Refusal> {
+    async fn request_template(&self, reward_to: Address) -> Result<Option<TemplateView>, ApiError> {
         let (reply, response) = oneshot::channel();
         self.commands.try_send(LedgerCommand::Task(MiningTask::Template { reward_to, reply })).map_err(
-            |_| Refusal::new(ErrorCode::Busy, "the ledger is busy").hint("try again in a few seconds"),
+            |_| ApiError::new(ErrorCode::Busy, "the ledger is busy").hint("try again in a few seconds"),
         )?;
         Ok(response.await.ok().flatten())
     }
@@ -115,7 +115,7 @@ impl MiningBackend {
         template_id: &str,
         solution: SubmittedSolution,
         now: UnixMillis,
-    ) -> Result<SolveView, Refusal> {
+    ) -> Result<SolveView, ApiError> {
         let (view, body) =
             self.templates().check_solution(template_id, solution, chain.reader().head().hash, now);
         let (Some(body), Some(height)) = (body, view.height) else { return Ok(view) };
@@ -129,7 +129,7 @@ impl MiningBackend {
         }
         if self.ordering.try_send(Input::Done(Outcome::Solved(body))).is_err() {
             self.templates().undo_solution(template_id, solution);
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::Busy,
                 "the node is too busy to accept a block: send the solution again",
             ));
@@ -139,7 +139,7 @@ impl MiningBackend {
             .await
             .is_err()
         {
-            return Err(Refusal::new(ErrorCode::Busy, "the block has not been added to the chain yet")
+            return Err(ApiError::new(ErrorCode::Busy, "the block has not been added to the chain yet")
                 .hint("run `synod doctor` to find out why"));
         }
         // A peer's block may have taken this height. The miner must not count a reward that the chain does

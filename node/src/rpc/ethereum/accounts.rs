@@ -2,7 +2,7 @@
 //! `eth_getStorageAt`.
 
 use alloy_primitives::{Address, B256, U64, U256};
-use synod_api::types::Refusal;
+use synod_api::types::ApiError;
 
 use super::reference::Reference;
 use super::with_geth_state_wording;
@@ -35,7 +35,7 @@ pub(super) async fn nonce(mut call: Call<'_>) -> Answer {
 
 /// Returns an account's next nonce after its pending transactions. This usually needs only a lookup, and
 /// otherwise executes the pending block.
-pub(super) async fn pending_nonce(steps: &Steps<'_>, address: Address) -> Result<u64, Refusal> {
+pub(super) async fn pending_nonce(steps: &Steps<'_>, address: Address) -> Result<u64, ApiError> {
     match steps.run_on(Lane::LookUps, move |backend| Ok(backend.pending_nonce(address))).await? {
         Some(nonce) => Ok(nonce),
         None => {

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use alloy_primitives::{B256, U64};
 use serde::Serialize;
-use synod_api::types::{BlockReference, Refusal, TransactionStatusView};
+use synod_api::types::{ApiError, BlockReference, TransactionStatusView};
 use synod_ledger::SharedReceipts;
 use synod_types::{Block, BlockHash, Receipt, Transaction, TransactionId};
 
@@ -123,16 +123,16 @@ pub(super) async fn raw_transaction(mut call: Call<'_>) -> Answer {
 pub(super) fn find_transaction(
     backend: &dyn Backend,
     id: TransactionId,
-) -> Result<Option<TransactionAnswer>, Refusal> {
+) -> Result<Option<TransactionAnswer>, ApiError> {
     let found = backend.transaction(id)?;
     Ok(decode_transaction(&found)?.map(|transaction| {
         TransactionAnswer::new(&transaction, id, inclusion_of(&found), Style::of(backend))
     }))
 }
 
-fn decode_transaction(found: &TransactionStatusView) -> Result<Option<Transaction>, Refusal> {
+fn decode_transaction(found: &TransactionStatusView) -> Result<Option<Transaction>, ApiError> {
     let transaction = found.transaction.as_ref().map(|view| Transaction::from_bytes(&view.raw));
-    transaction.transpose().map_err(|_| Refusal::internal())
+    transaction.transpose().map_err(|_| ApiError::internal())
 }
 
 fn inclusion_of(found: &TransactionStatusView) -> Option<Inclusion> {
@@ -173,7 +173,10 @@ pub(super) async fn receipt(mut call: Call<'_>) -> Answer {
 }
 
 /// Returns a transaction's receipt, or `None` if the transaction is not in a block.
-pub(super) fn receipt_of(backend: &dyn Backend, id: TransactionId) -> Result<Option<ReceiptAnswer>, Refusal> {
+pub(super) fn receipt_of(
+    backend: &dyn Backend,
+    id: TransactionId,
+) -> Result<Option<ReceiptAnswer>, ApiError> {
     let Some(Inclusion { height, index, .. }) = inclusion_of(&backend.transaction(id)?) else {
         return Ok(None);
     };
@@ -204,7 +207,7 @@ pub(super) async fn receipts(mut call: Call<'_>) -> Answer {
 pub(super) fn block_with_receipts(
     backend: &dyn Backend,
     at: BlockReference,
-) -> Result<Option<(Arc<Block>, SharedReceipts)>, Refusal> {
+) -> Result<Option<(Arc<Block>, SharedReceipts)>, ApiError> {
     let Some(block) = none_if_not_found(backend.whole_block(at))? else { return Ok(None) };
     let receipts = none_if_not_found(backend.block_receipts(&block))?;
     Ok(receipts.map(|receipts| (block, receipts)))

@@ -5,7 +5,7 @@
 use alloy_primitives::{Address, B256, Bytes, U64, U256};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use synod_api::types::{ErrorCode, Refusal, revert_reason};
+use synod_api::types::{ApiError, ErrorCode, revert_reason};
 use synod_vm::tracer::{CallKind, CallRecord, CallTracer};
 use synod_vm::{Execution, Status};
 
@@ -81,13 +81,13 @@ pub(super) fn serialize_call_tree(
     calls: &CallTracer,
     options: CallTreeOptions,
     first_log: usize,
-) -> Result<Box<RawValue>, Refusal> {
+) -> Result<Box<RawValue>, ApiError> {
     let lacks_calls = calls.omitted() > 0 && !options.only_top_call;
     if lacks_calls || calls.lacks_data() {
         let sentence = format!(
             "the trace has more calls, or more data, than fit in one response; {RAISE_RESPONSE_LIMIT}"
         );
-        return Err(Refusal::new(ErrorCode::LimitExceeded, sentence).hint("set onlyTopCall in tracerConfig"));
+        return Err(ApiError::new(ErrorCode::LimitExceeded, sentence).hint("set onlyTopCall in tracerConfig"));
     }
     let mut tree = Tree::default();
     for record in calls.records() {
@@ -226,7 +226,7 @@ mod tests {
     const GAS: u64 = 100_000_000;
 
     /// Traces a call to `code`, deployed at 0xc0, which may call `callee` at 0xb0.
-    fn tree(code: &[u8], callee: &[u8], options: CallTreeOptions) -> Result<Box<RawValue>, Refusal> {
+    fn tree(code: &[u8], callee: &[u8], options: CallTreeOptions) -> Result<Box<RawValue>, ApiError> {
         let mut world = World::default();
         for (last, code) in [(0xc0, code), (0xb0, callee)] {
             let code = Bytes::copy_from_slice(code);

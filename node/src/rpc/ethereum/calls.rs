@@ -2,7 +2,7 @@
 
 use alloy_primitives::{B256, Bytes, U64, U256, hex};
 use serde::Serialize;
-use synod_api::types::{AccessView, BlockReference, ErrorCode, HaltKind, Refusal};
+use synod_api::types::{AccessView, ApiError, BlockReference, ErrorCode, HaltKind};
 use synod_types::claim::{CLAIM_ADDRESS, Claim};
 use synod_vm::Status;
 use synod_vm::tracer::Accessed;
@@ -30,7 +30,7 @@ pub(super) async fn call(mut call: Call<'_>) -> Answer {
     .await
 }
 
-fn output_of(backend: &dyn Backend, simulation: &Simulation) -> Result<Bytes, Refusal> {
+fn output_of(backend: &dyn Backend, simulation: &Simulation) -> Result<Bytes, ApiError> {
     let outcome = backend.call(simulation).map_err(with_geth_state_wording)?;
     if outcome.succeeded {
         Ok(outcome.output)
@@ -52,7 +52,7 @@ pub(super) async fn estimate_gas(mut call: Call<'_>) -> Answer {
 }
 
 /// Estimates the gas limit of a call, and reports failures in geth's wording.
-pub(super) fn estimate(backend: &dyn Backend, simulation: &Simulation) -> Result<u64, Refusal> {
+pub(super) fn estimate(backend: &dyn Backend, simulation: &Simulation) -> Result<u64, ApiError> {
     let outcome = backend.estimate_gas(simulation).map_err(with_geth_state_wording);
     let lacks_gas = match &outcome {
         Ok(estimate) => estimate.halt == Some(HaltKind::OutOfGas),
@@ -133,7 +133,7 @@ pub(super) fn geth_error_text(status: Status) -> Option<String> {
 }
 
 /// Prefixes geth's wording to the error of an estimate that lacked gas even at the highest allowed limit.
-fn with_gas_allowance_prefix(refusal: Refusal, gas: u64) -> Refusal {
+fn with_gas_allowance_prefix(refusal: ApiError, gas: u64) -> ApiError {
     with_prefix(&format!("gas required exceeds allowance ({gas})"), refusal)
 }
 
@@ -143,7 +143,7 @@ fn parse_simulated_call(
     call: &mut Call<'_>,
     default: Option<BlockReference>,
     overrides_block: bool,
-) -> Result<Simulation, Refusal> {
+) -> Result<Simulation, ApiError> {
     let request: Unsigned = call.arguments.required()?;
     let at: Option<Reference> = call.arguments.optional()?;
     let state: Option<StateObject> = call.arguments.optional()?;
@@ -159,14 +159,14 @@ fn parse_simulated_call(
 
 /// Builds the error for a failed call. A revert includes its data, which tools decode with the contract's
 /// ABI. Other failures have only a reason.
-fn failed_call_error(output: &Bytes, reason: Option<String>) -> Refusal {
+fn failed_call_error(output: &Bytes, reason: Option<String>) -> ApiError {
     match reason {
-        Some(reason) if output.is_empty() => Refusal::new(ErrorCode::Failed, reason),
+        Some(reason) if output.is_empty() => ApiError::new(ErrorCode::Failed, reason),
         Some(reason) => revert_error(output, format!("execution reverted: {reason}")),
         None => revert_error(output, "execution reverted".to_owned()),
     }
 }
 
-fn revert_error(output: &Bytes, message: String) -> Refusal {
-    Refusal::new(ErrorCode::Reverted, message).details(hex::encode_prefixed(output).into())
+fn revert_error(output: &Bytes, message: String) -> ApiError {
+    ApiError::new(ErrorCode::Reverted, message).details(hex::encode_prefixed(output).into())
 }

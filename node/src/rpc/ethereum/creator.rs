@@ -2,7 +2,7 @@
 
 use alloy_primitives::Address;
 use serde::Serialize;
-use synod_api::types::{BlockReference, ErrorCode, Refusal};
+use synod_api::types::{ApiError, BlockReference, ErrorCode};
 use synod_types::{Height, TransactionId};
 use synod_vm::Status;
 use synod_vm::tracer::{CallEnd, CallStart, Tracer};
@@ -33,7 +33,7 @@ pub(super) async fn creator(mut call: Call<'_>) -> Answer {
 
 /// Finds the transaction that created a contract. Code cannot be removed after its creating transaction
 /// (EIP-6780), so a binary search finds the block.
-fn find_creation(backend: &dyn Backend, contract: Address) -> Result<Option<Creation>, Refusal> {
+fn find_creation(backend: &dyn Backend, contract: Address) -> Result<Option<Creation>, ApiError> {
     let at = |height| BlockReference::Height(Height(height));
     let has_code = |height| match backend.code(contract, Some(at(height))) {
         // Treat pruned state as having no code. If the search ends at a pruned height, it fails below.

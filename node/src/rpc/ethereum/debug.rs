@@ -6,7 +6,7 @@ use std::cell::Cell;
 use alloy_primitives::B256;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use synod_api::types::{BlockReference, ErrorCode, Refusal};
+use synod_api::types::{ApiError, BlockReference, ErrorCode};
 use synod_types::TransactionId;
 use synod_vm::Execution;
 use synod_vm::tracer::{Accessed, StepOptions, StepTracer, Tracer};
@@ -82,7 +82,7 @@ pub(super) async fn call(mut call: Call<'_>) -> Answer {
     let mut options: TraceOptions = call.arguments.optional()?.unwrap_or_default();
     if options.tx_index.is_some() {
         let sentence = "txIndex is not supported: a call runs on the state after a whole block";
-        return Err(Refusal::new(ErrorCode::Unavailable, sentence)
+        return Err(ApiError::new(ErrorCode::Unavailable, sentence)
             .hint("for the state before a block, name its parent"));
     }
     let overrides = overrides(options.state_overrides.take(), options.block_overrides.take())?;
@@ -125,7 +125,7 @@ fn trace(backend: &dyn Backend, subject: &Subject, options: &TraceOptions, max_b
         Some(_) => {
             let sentence =
                 "this node has the callTracer, the prestateTracer and the struct logger, and no other tracer";
-            Err(Refusal::new(ErrorCode::Unavailable, sentence))
+            Err(ApiError::new(ErrorCode::Unavailable, sentence))
         }
     }
 }
@@ -159,7 +159,7 @@ fn trace_instructions(
 
 impl Subject {
     /// Returns the number of logs that earlier transactions emitted in the traced transaction's block.
-    fn logs_before(&self, backend: &dyn Backend) -> Result<usize, Refusal> {
+    fn logs_before(&self, backend: &dyn Backend) -> Result<usize, ApiError> {
         let Self::One(Traced::Transaction(id)) = self else { return Ok(0) };
         let Some(height) = backend.transaction(*id)?.height else { return Ok(0) };
         let Some((_, receipts)) = block_with_receipts(backend, BlockReference::Height(height))? else {
@@ -210,8 +210,8 @@ impl Subject {
     }
 }
 
-fn traces_too_large_error() -> Refusal {
-    Refusal::new(
+fn traces_too_large_error() -> ApiError {
+    ApiError::new(
         ErrorCode::LimitExceeded,
         format!("the block's traces do not fit in one response; {RAISE_RESPONSE_LIMIT}"),
     )

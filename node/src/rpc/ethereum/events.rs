@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use synod_api::types::{BlockReference, ErrorCode, Event, EventKind, LogsFilter, Refusal};
+use synod_api::types::{ApiError, BlockReference, ErrorCode, Event, EventKind, LogsFilter};
 use synod_ledger::logs::{FoundLog, LogFilter, matching};
 use synod_types::BlockHash;
 
@@ -33,7 +33,7 @@ impl RecentEvents {
         step: &Event,
         filter: &LogsFilter,
         skipped: usize,
-    ) -> Result<impl Iterator<Item = LogAnswer> + use<>, Refusal> {
+    ) -> Result<impl Iterator<Item = LogAnswer> + use<>, ApiError> {
         let hash = step.block.hash;
         let joins = step.kind == EventKind::Block;
         let events = match step.logs {
@@ -50,7 +50,7 @@ impl RecentEvents {
         Ok(answers.map(move |answer| if joins { answer } else { answer.into_removed() }))
     }
 
-    fn load(&self, backend: &dyn Backend, hash: BlockHash) -> Result<Option<Arc<[FoundLog]>>, Refusal> {
+    fn load(&self, backend: &dyn Backend, hash: BlockHash) -> Result<Option<Arc<[FoundLog]>>, ApiError> {
         if let Some(events) = self.0.get(hash) {
             return Ok(Some(events));
         }
@@ -65,11 +65,11 @@ impl RecentEvents {
     }
 }
 
-fn removed_logs_unavailable_error(step: &Event) -> Refusal {
+fn removed_logs_unavailable_error(step: &Event) -> ApiError {
     let message = format!(
         "a reorganisation dropped block {}, and the node no longer has its events to report them as removed",
         step.block.height
     );
-    Refusal::new(ErrorCode::CursorTooOld, message)
+    ApiError::new(ErrorCode::CursorTooOld, message)
         .hint("create a new filter or subscription, and read the past events again with eth_getLogs")
 }

@@ -2,7 +2,7 @@
 
 use alloy_primitives::{U64, U128};
 use serde::Serialize;
-use synod_api::types::{BlockReference, ErrorCode, Refusal};
+use synod_api::types::{ApiError, BlockReference, ErrorCode};
 use synod_ledger::SharedReceipts;
 use synod_types::{Block, Commitment, Height, Receipt};
 
@@ -66,7 +66,7 @@ pub(super) async fn history(mut call: Call<'_>) -> Answer {
     };
     if percentiles.as_ref().is_some_and(|list| list.len() > MOST_PERCENTILES || !is_sorted(list)) {
         let sentence = "percentiles must be at most 100 numbers from 0 to 100, in ascending order";
-        return Err(Refusal::new(ErrorCode::Malformed, sentence));
+        return Err(ApiError::new(ErrorCode::Malformed, sentence));
     }
     let newest = newest.resolve_unless_pending(call.backend());
     // Wallets request the newest blocks before each payment. A thread hand-off would cost more than that response.
@@ -114,7 +114,7 @@ fn read_fee_history(
     count: u64,
     newest: Option<BlockReference>,
     percentiles: Option<&[f64]>,
-) -> Result<History, Refusal> {
+) -> Result<History, ApiError> {
     let (lowest, head) = backend.heights();
     if let Some(BlockReference::Height(newest)) = newest
         && newest > head
@@ -153,7 +153,7 @@ fn oldest_height(newest: Height, count: u64, lowest: Height) -> u64 {
 fn head_with_receipts(
     backend: &dyn Backend,
     at: BlockReference,
-) -> Result<Option<(Block, SharedReceipts)>, Refusal> {
+) -> Result<Option<(Block, SharedReceipts)>, ApiError> {
     let Some(block) = none_if_not_found(backend.block_head(at))? else { return Ok(None) };
     let receipts = none_if_not_found(backend.block_receipts(&block))?;
     Ok(receipts.map(|receipts| (block, receipts)))

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use alloy_primitives::B256;
 use serde::Serialize;
 use serde_json::value::RawValue;
-use synod_api::types::{Cursor, ErrorCode, Event, EventKind, Refusal};
+use synod_api::types::{ApiError, Cursor, ErrorCode, Event, EventKind};
 use synod_types::TransactionId;
 use tokio::sync::broadcast::{self, error::TryRecvError};
 
@@ -151,7 +151,7 @@ pub(super) async fn remove(mut call: Call<'_>) -> Answer {
 pub(super) async fn filter_logs(mut call: Call<'_>) -> Answer {
     let name: String = call.arguments.required()?;
     let FilterPosition::Events(filter, _) = call.followers().filters.touch_and_get_position(&name)? else {
-        return Err(Refusal::new(ErrorCode::Malformed, "this filter is not a log filter"));
+        return Err(ApiError::new(ErrorCode::Malformed, "this filter is not a log filter"));
     };
     logs::respond(call, filter).await
 }
@@ -181,8 +181,11 @@ pub(super) async fn changes(mut call: Call<'_>) -> Answer {
             // The filter cannot continue without a gap. Clients recognise its end by this code and prefix.
             Err(refusal) if refusal.code == ErrorCode::CursorTooOld => {
                 followers.filters.table().remove(&name);
-                Err(Refusal::new(ErrorCode::FilterNotFound, format!("filter not found: {}", refusal.message))
-                    .hint("create a new filter, and read the past events again with eth_getLogs"))
+                Err(ApiError::new(
+                    ErrorCode::FilterNotFound,
+                    format!("filter not found: {}", refusal.message),
+                )
+                .hint("create a new filter, and read the past events again with eth_getLogs"))
             }
             news => json_within(&news?, most),
         }
@@ -201,7 +204,7 @@ impl Followers {
         from: &DeliveryCursor,
         search: Option<&Search>,
         answer_bytes: usize,
-    ) -> Result<FilterChanges, Refusal> {
+    ) -> Result<FilterChanges, ApiError> {
         // An event's JSON has less than four times its size.
         let begun = Instant::now();
         let mut seen = from.clone();
@@ -252,7 +255,7 @@ fn steps_after(
     backend: &dyn Backend,
     seen: &mut DeliveryCursor,
     search: Option<&Search>,
-) -> Result<Vec<Event>, Refusal> {
+) -> Result<Vec<Event>, ApiError> {
     // Read fewer blocks at a time for a log filter, because each step carries its block's logs.
     let (logs, limit) = search.map_or((None, STEPS), |search| (Some(search.events.clone()), STEPS / 8));
     let query =
@@ -278,7 +281,7 @@ impl Filters {
         self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn add(&self, filter: Filter) -> Result<String, Refusal> {
+    fn add(&self, filter: Filter) -> Result<String, ApiError> {
         let mut table = self.table();
         table.retain(|_, kept| filter.asked_at.duration_since(kept.asked_at) < KEPT);
         let fit = |owner: Option<&Client>, shares: usize| {
@@ -289,7 +292,7 @@ impl Filters {
             count <= self.most / shares && bytes <= self.most_bytes / shares
         };
         if !fit(None, 1) || !(filter.owner.is_local() || fit(Some(&filter.owner), 4)) {
-            return Err(Refusal::new(ErrorCode::LimitExceeded, "too many filters")
+            return Err(ApiError::new(ErrorCode::LimitExceeded, "too many filters")
                 .hint("remove some with eth_uninstallFilter, or subscribe over WebSocket"));
         }
         let name = random_id();
@@ -298,7 +301,7 @@ impl Filters {
     }
 
     /// Returns the position from which a filter's next poll continues, and resets the filter's expiry timer.
-    fn touch_and_get_position(&self, name: &str) -> Result<FilterPosition, Refusal> {
+    fn touch_and_get_position(&self, name: &str) -> Result<FilterPosition, ApiError> {
         let mut table = self.table();
         let filter =
             table.get_mut(name).filter(|kept| kept.asked_at.elapsed() < KEPT).ok_or_else(not_found)?;
@@ -333,7 +336,7 @@ impl Filters {
         backend: &dyn Backend,
         name: &str,
         answer_bytes: usize,
-    ) -> Result<Vec<Box<RawValue>>, Refusal> {
+    ) -> Result<Vec<Box<RawValue>>, ApiError> {
         let begun = Instant::now();
         let mut free_bytes = answer_bytes.saturating_sub(ENVELOPE_BYTES);
         let mut transactions = Vec::new();
@@ -380,8 +383,8 @@ impl Filters {
     }
 }
 
-fn not_found() -> Refusal {
-    Refusal::new(ErrorCode::FilterNotFound, "filter not found").hint("create a new filter")
+fn not_found() -> ApiError {
+    ApiError::new(ErrorCode::FilterNotFound, "filter not found").hint("create a new filter")
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@
 
 use std::time::{Duration, Instant};
 
-use synod_api::types::{BlockReference, ErrorCode, LogsRequest, Refusal};
+use synod_api::types::{ApiError, BlockReference, ErrorCode, LogsRequest};
 use synod_ledger::logs::{LogFilter, each_matching};
 use synod_types::{BlockHash, Height};
 
@@ -50,7 +50,7 @@ pub(super) async fn respond(call: Call<'_>, search: Search) -> Answer {
     steps.run_on(Lane::Reads, move |backend| find(backend, &search, max_bytes)?.into_json()).await
 }
 
-fn find(backend: &dyn Backend, search: &Search, max_bytes: usize) -> Result<Matches, Refusal> {
+fn find(backend: &dyn Backend, search: &Search, max_bytes: usize) -> Result<Matches, ApiError> {
     if search.to == Reference::Pending {
         return find_up_to_pending(backend, search, max_bytes);
     }
@@ -61,7 +61,7 @@ fn find(backend: &dyn Backend, search: &Search, max_bytes: usize) -> Result<Matc
 }
 
 /// Searches a range that ends with the pending block, whose logs have a zero block hash.
-fn find_up_to_pending(backend: &dyn Backend, search: &Search, max_bytes: usize) -> Result<Matches, Refusal> {
+fn find_up_to_pending(backend: &dyn Backend, search: &Search, max_bytes: usize) -> Result<Matches, ApiError> {
     let (next, receipts) = backend.pending_block()?;
     let tip = Reference::Block(BlockReference::Height(Height(next.height().0.saturating_sub(1))));
     let is_alone =
@@ -86,7 +86,7 @@ fn search_range(
     from: Height,
     to: Height,
     matches: &mut Matches,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let mut request = LogsRequest {
         filter: search.events.clone(),
         from_height: Some(from),
@@ -130,7 +130,7 @@ impl Matches {
         Self { logs: Vec::new(), memory_bytes: 0, is_single_block, max_response_bytes }
     }
 
-    fn push(&mut self, log: LogAnswer) -> Result<(), Refusal> {
+    fn push(&mut self, log: LogAnswer) -> Result<(), ApiError> {
         self.memory_bytes += log.memory_bytes();
         self.logs.push(log);
         // A log's JSON is larger than the log, so this check rejects nothing that would fit.
@@ -141,7 +141,7 @@ impl Matches {
             return Ok(());
         }
         if self.logs.len() > MOST {
-            return Err(Refusal::new(ErrorCode::LimitExceeded, too_many_results()).hint(FEWER_BLOCKS));
+            return Err(ApiError::new(ErrorCode::LimitExceeded, too_many_results()).hint(FEWER_BLOCKS));
         }
         if self.memory_bytes > MOST_BYTES {
             return Err(split_range_error(&format!("the events exceed {} MiB", MOST_BYTES >> 20)));
@@ -154,25 +154,25 @@ impl Matches {
         json_within(&self.logs, most).map_err(|_| self.too_large_error())
     }
 
-    fn too_large_error(&self) -> Refusal {
+    fn too_large_error(&self) -> ApiError {
         let refusal = response_too_large_error(self.max_response_bytes);
         if self.is_single_block { refusal } else { with_split_range_wording(refusal) }
     }
 }
 
 /// Returns the error for a block that this node does not have yet.
-pub(super) fn beyond_head_error(words: &str, asked: Height, head: Height) -> Refusal {
-    Refusal::new(ErrorCode::Malformed, format!("{words}: requested {asked}, head {head}"))
+pub(super) fn beyond_head_error(words: &str, asked: Height, head: Height) -> ApiError {
+    ApiError::new(ErrorCode::Malformed, format!("{words}: requested {asked}, head {head}"))
         .hint("try again when this node has the block; eth_blockNumber returns its current height")
 }
 
 /// Returns the error for a limit that a smaller block range would avoid.
-pub(super) fn split_range_error(reason: &str) -> Refusal {
-    with_split_range_wording(Refusal::new(ErrorCode::LimitExceeded, reason).hint(FEWER_BLOCKS))
+pub(super) fn split_range_error(reason: &str) -> ApiError {
+    with_split_range_wording(ApiError::new(ErrorCode::LimitExceeded, reason).hint(FEWER_BLOCKS))
 }
 
 /// Prefixes an error with the words that make an indexer split its block range.
-pub(super) fn with_split_range_wording(refusal: Refusal) -> Refusal {
+pub(super) fn with_split_range_wording(refusal: ApiError) -> ApiError {
     with_prefix(&format!("{} or reached another limit", too_many_results()), refusal)
 }
 
@@ -182,7 +182,7 @@ fn too_many_results() -> String {
 
 /// Fails if a range begins below the lowest block that this node has. `earliest` asks for the whole chain, so
 /// without this check a search would silently omit the missing blocks.
-pub(super) fn require_unpruned(backend: &dyn Backend, from: Reference) -> Result<(), Refusal> {
+pub(super) fn require_unpruned(backend: &dyn Backend, from: Reference) -> Result<(), ApiError> {
     let first = match from {
         Reference::Earliest => Height(0),
         Reference::Block(BlockReference::Height(height)) => height,
@@ -198,7 +198,7 @@ pub(super) fn resolve_range(
     backend: &dyn Backend,
     from: Reference,
     to: Reference,
-) -> Result<(Height, Height), Refusal> {
+) -> Result<(Height, Height), ApiError> {
     require_unpruned(backend, from)?;
     // Resolve `from` before `to`, so that a block that arrives in between cannot invert the range.
     let from = height_of(backend, from.resolve_pending_as_latest(backend))?;
@@ -214,7 +214,7 @@ pub(super) fn resolve_range(
     Ok((from, to))
 }
 
-fn height_of(backend: &dyn Backend, reference: BlockReference) -> Result<Height, Refusal> {
+fn height_of(backend: &dyn Backend, reference: BlockReference) -> Result<Height, ApiError> {
     match reference {
         BlockReference::Height(height) => Ok(height),
         BlockReference::Genesis => Ok(Height(0)),

@@ -51,7 +51,7 @@ mod typed_data;
 use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::RpcModule;
 use jsonrpsee::types::ErrorObjectOwned;
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 
 use super::context::Context;
 use super::limits::RpcLimits;
@@ -149,7 +149,7 @@ pub(super) fn register(module: &mut RpcModule<Context>) -> Result<(), RegisterMe
 }
 
 /// Converts a `not_found` error into `None`, because Ethereum methods return `null` in that case.
-fn none_if_not_found<T>(found: Result<T, Refusal>) -> Result<Option<T>, Refusal> {
+fn none_if_not_found<T>(found: Result<T, ApiError>) -> Result<Option<T>, ApiError> {
     match found {
         Err(refusal) if refusal.code == ErrorCode::NotFound => Ok(None),
         found => found.map(Some),
@@ -157,7 +157,7 @@ fn none_if_not_found<T>(found: Result<T, Refusal>) -> Result<Option<T>, Refusal>
 }
 
 /// Prefixes an error's message with geth's wording, by which Ethereum tools recognise the error.
-fn with_geth_wording(refusal: Refusal) -> Refusal {
+fn with_geth_wording(refusal: ApiError) -> ApiError {
     let has = |detail: &str| refusal.details.as_ref().is_some_and(|details| details.get(detail).is_some());
     let words = match refusal.code {
         ErrorCode::WrongChain if has("signed_for") => "invalid chain id for signer",
@@ -178,7 +178,7 @@ fn with_geth_wording(refusal: Refusal) -> Refusal {
 
 /// Prefixes the error of a state query with the text that geth uses for the same problem, so that Ethereum
 /// tools recognise it. For example, an unknown block gives "header not found".
-fn with_geth_state_wording(refusal: Refusal) -> Refusal {
+fn with_geth_state_wording(refusal: ApiError) -> ApiError {
     match refusal.code {
         ErrorCode::NotFound => with_prefix("header not found", refusal),
         ErrorCode::Pruned => with_prefix("historical state is not available", refusal),
@@ -190,7 +190,7 @@ fn with_geth_state_wording(refusal: Refusal) -> Refusal {
 ///
 /// If an Ethereum method fails because a block was pruned, the error gets geth's code 4444, which tells tools
 /// to try another node. An error about pruned state keeps its usual code.
-pub(super) fn to_json_rpc_error(method: &Method, refusal: Refusal) -> ErrorObjectOwned {
+pub(super) fn to_json_rpc_error(method: &Method, refusal: ApiError) -> ErrorObjectOwned {
     let is_block = refusal.code == ErrorCode::Pruned
         && refusal.details.as_ref().is_some_and(|details| details.get("first_height").is_some());
     if !is_block || method.name.starts_with("synod_") {
@@ -200,6 +200,6 @@ pub(super) fn to_json_rpc_error(method: &Method, refusal: Refusal) -> ErrorObjec
     ErrorObjectOwned::owned(4444, message, Some(refusal.to_data()))
 }
 
-fn with_prefix(words: &str, refusal: Refusal) -> Refusal {
-    Refusal { message: format!("{words}: {}", refusal.message), ..refusal }
+fn with_prefix(words: &str, refusal: ApiError) -> ApiError {
+    ApiError { message: format!("{words}: {}", refusal.message), ..refusal }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use alloy_primitives::{Address, B256, Bytes, U64, U256};
 use serde::Deserialize;
 use serde_json::Value;
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_ledger::overrides::{AccountOverride, BlockOverride, Overrides};
 
 /// The state overrides of a simulated call, keyed by account address.
@@ -51,12 +51,12 @@ struct UnsupportedFields(BTreeMap<String, Value>);
 impl UnsupportedFields {
     /// Fails if an unsupported field has a value other than `null` or an empty list. The error echoes the key
     /// only if it looks like a field name, since other text might be a secret (rule RPC-6).
-    fn reject_if_set(&self) -> Result<(), Refusal> {
+    fn reject_if_set(&self) -> Result<(), ApiError> {
         let is_empty = |value: &Value| value.is_null() || value.as_array().is_some_and(Vec::is_empty);
         let Some((name, _)) = self.0.iter().find(|(_, value)| !is_empty(value)) else { return Ok(()) };
         let is_plain = name.len() <= 32 && name.bytes().all(|byte| byte.is_ascii_alphabetic());
         let name = if is_plain { name } else { "of this name" };
-        Err(Refusal::new(ErrorCode::Malformed, format!("the override {name} is not supported"))
+        Err(ApiError::new(ErrorCode::Malformed, format!("the override {name} is not supported"))
             .hint("leave it out"))
     }
 }
@@ -68,7 +68,7 @@ impl UnsupportedFields {
 pub(super) fn overrides(
     state: Option<StateObject>,
     block: Option<BlockObject>,
-) -> Result<Option<Overrides>, Refusal> {
+) -> Result<Option<Overrides>, ApiError> {
     if state.is_none() && block.is_none() {
         return Ok(None);
     }
@@ -77,15 +77,15 @@ pub(super) fn overrides(
     let block = block.unwrap_or_default();
     block.others.reject_if_set()?;
     let block = block.into_override();
-    Ok(Some(Overrides { accounts: accounts.collect::<Result<_, Refusal>>()?, block }))
+    Ok(Some(Overrides { accounts: accounts.collect::<Result<_, ApiError>>()?, block }))
 }
 
 impl AccountObject {
-    fn into_override(self) -> Result<AccountOverride, Refusal> {
+    fn into_override(self) -> Result<AccountOverride, ApiError> {
         self.others.reject_if_set()?;
         if self.state.is_some() && self.state_diff.is_some() {
             let sentence = "an account is overridden with state or with stateDiff, not with both";
-            return Err(Refusal::new(ErrorCode::Malformed, sentence));
+            return Err(ApiError::new(ErrorCode::Malformed, sentence));
         }
         let has_no_other_slots = self.state.is_some();
         let slots = self.state.or(self.state_diff).unwrap_or_default();

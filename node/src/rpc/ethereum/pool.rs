@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use alloy_primitives::{Address, U64};
 use serde::Serialize;
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_types::VerifiedTransaction;
 use synod_types::address::format_address;
 
@@ -86,12 +86,15 @@ pub fn summary(verified: &VerifiedTransaction) -> String {
 }
 
 /// Lists the transactions of `sender`, or of all senders, if they fit into a response.
-fn list(backend: &dyn Backend, sender: Option<Address>) -> Result<Vec<(VerifiedTransaction, bool)>, Refusal> {
+fn list(
+    backend: &dyn Backend,
+    sender: Option<Address>,
+) -> Result<Vec<(VerifiedTransaction, bool)>, ApiError> {
     let found = backend.pending(sender, MOST)?;
     let bytes: usize = found.listed.iter().map(|(verified, _)| verified.transaction().encoded_length()).sum();
     if found.all > MOST || bytes > MOST_BYTES {
         let sentence = format!("{} transactions are pending, too many for one response", found.all);
-        return Err(Refusal::new(ErrorCode::LimitExceeded, sentence)
+        return Err(ApiError::new(ErrorCode::LimitExceeded, sentence)
             .hint("txpool_status counts them, txpool_contentFrom gives those of one account"));
     }
     Ok(found.listed)

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use alloy_primitives::{Address, B256, Bytes, U256};
 use serde::{Deserialize, Serialize};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_vm::tracer::{Accessed, AccessedAccount};
 use synod_vm::{AccountDiff, Execution};
 
@@ -59,7 +59,7 @@ pub(super) fn serialize_prestate(
     let shown = || accessed.accounts.iter().filter(|(address, _)| is_shown(address));
     if !options.disable_code && shown().map(|(_, before)| before.code.len()).sum::<usize>() > CODE_BYTES {
         let refusal =
-            Refusal::new(ErrorCode::LimitExceeded, "the trace has more code than fits in one response");
+            ApiError::new(ErrorCode::LimitExceeded, "the trace has more code than fits in one response");
         return Err(refusal.hint("set disableCode in tracerConfig"));
     }
     if !options.diff_mode {

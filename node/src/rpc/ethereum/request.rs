@@ -4,7 +4,7 @@ use alloy_primitives::{Address, B256, Bytes, U64, U128, U256};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
-use synod_api::types::{AccessView, BlockReference, CallRequest, ErrorCode, FeesView, LogsFilter, Refusal};
+use synod_api::types::{AccessView, ApiError, BlockReference, CallRequest, ErrorCode, FeesView, LogsFilter};
 use synod_ledger::overrides::Overrides;
 use synod_types::ethereum::{Authorization, EthereumError, EthereumKind, EthereumRequest};
 use synod_types::transaction::{AccessListItem, TransactionError};
@@ -73,7 +73,7 @@ impl Unsigned {
         chain_id: u64,
         nonce: u64,
         fees: &FeesView,
-    ) -> Result<EthereumRequest, Refusal> {
+    ) -> Result<EthereumRequest, ApiError> {
         parse_hex_field(self.chain_id.as_ref(), "chainId")?
             .map_or(Ok(()), |theirs| ensure_same_chain_id(theirs, chain_id))?;
         self.check_data()?;
@@ -109,7 +109,7 @@ impl Unsigned {
 
     /// Rejects a call whose `chainId` names another chain. `0x0` counts as unset, because some libraries fill
     /// in every field.
-    pub(super) fn check_chain(&self, ours: u64) -> Result<(), Refusal> {
+    pub(super) fn check_chain(&self, ours: u64) -> Result<(), ApiError> {
         let theirs = parse_hex_field(self.chain_id.as_ref(), "chainId").ok().flatten();
         theirs.filter(|theirs| *theirs > 0).map_or(Ok(()), |theirs| ensure_same_chain_id(theirs, ours))
     }
@@ -118,7 +118,7 @@ impl Unsigned {
     /// a recipient nor data, because it would send its value to a new contract without code.
     ///
     /// The error messages begin with geth's wording.
-    fn check_data(&self) -> Result<(), Refusal> {
+    fn check_data(&self) -> Result<(), ApiError> {
         let sentence = match [&self.input, &self.data]
             .map(|bytes| bytes.as_ref().filter(|bytes| !bytes.is_empty()))
         {
@@ -128,14 +128,14 @@ impl Unsigned {
             }
             _ => return Ok(()),
         };
-        Err(Refusal::new(ErrorCode::Malformed, sentence))
+        Err(ApiError::new(ErrorCode::Malformed, sentence))
     }
 
-    fn kind(&self) -> Result<EthereumKind, Refusal> {
+    fn kind(&self) -> Result<EthereumKind, ApiError> {
         let has_access_list = self.access_list.as_ref().is_some_and(|list| !list.is_empty());
         let has_authorizations = self.authorization_list.as_ref().is_some_and(|list| !list.is_empty());
         let has_one_price = self.gas_price.is_some() && self.max_fee_per_gas.is_none();
-        let malformed = |sentence| Err(Refusal::new(ErrorCode::Malformed, sentence));
+        let malformed = |sentence| Err(ApiError::new(ErrorCode::Malformed, sentence));
         match parse_hex_field(self.r#type.as_ref(), "type")? {
             _ if self.nonce == Some(U64::MAX) => malformed("no account can use this nonce"),
             None | Some(4) if has_authorizations && self.to.is_some() => Ok(EthereumKind::SetCode),
@@ -160,7 +160,7 @@ impl Unsigned {
         mut self,
         at: Option<BlockReference>,
         mut overrides: Option<Overrides>,
-    ) -> Result<Simulation, Refusal> {
+    ) -> Result<Simulation, ApiError> {
         let authorizations = self.authorization_list.take().unwrap_or_default();
         let call = self.into_call_request()?;
         if call.max_fee == 0 {
@@ -178,7 +178,7 @@ impl Unsigned {
         at: Reference,
         overrides: Option<Overrides>,
         backend: &dyn Backend,
-    ) -> Result<Simulation, Refusal> {
+    ) -> Result<Simulation, ApiError> {
         self.check_chain(backend.chain().id)?;
         Ok(Simulation {
             is_behind_others: true,
@@ -191,7 +191,7 @@ impl Unsigned {
     ///
     /// # Errors
     /// Fails if the request has blobs, which the ledger does not support, or conflicting fee fields.
-    fn into_call_request(self) -> Result<CallRequest, Refusal> {
+    fn into_call_request(self) -> Result<CallRequest, ApiError> {
         let of_blobs = [
             ("blobVersionedHashes", &self.blob_versioned_hashes),
             ("blobs", &self.blobs),
@@ -202,13 +202,13 @@ impl Unsigned {
         let priced = self.max_fee_per_blob_gas.filter(|fee| !fee.is_zero()).map(|_| "maxFeePerBlobGas");
         if let Some(name) = listed.map(|(name, _)| *name).or(priced) {
             let refusal = decoding_error(EthereumError::Blobs);
-            return Err(Refusal { message: format!("{}; leave out {name}", refusal.message), ..refusal });
+            return Err(ApiError { message: format!("{}; leave out {name}", refusal.message), ..refusal });
         }
         let is_set = |price: &U128| !price.is_zero();
         let mut others = self.max_fee_per_gas.into_iter().chain(self.max_priority_fee_per_gas).filter(is_set);
         if self.gas_price.filter(is_set).is_some_and(|price| others.any(|other| other != price)) {
             let sentence = "both gasPrice and (maxFeePerGas or maxPriorityFeePerGas) specified";
-            return Err(Refusal::new(ErrorCode::Malformed, sentence));
+            return Err(ApiError::new(ErrorCode::Malformed, sentence));
         }
         let fee = |fee: Option<U128>| fee.map(|fee| fee.to::<u128>());
         let price = fee(self.gas_price);
@@ -231,20 +231,20 @@ impl Unsigned {
     }
 }
 
-fn ensure_same_chain_id(theirs: u64, ours: u64) -> Result<(), Refusal> {
-    let refusal = with_geth_wording(Refusal::from(&TransactionError::WrongChain { theirs, ours }));
+fn ensure_same_chain_id(theirs: u64, ours: u64) -> Result<(), ApiError> {
+    let refusal = with_geth_wording(ApiError::from(&TransactionError::WrongChain { theirs, ours }));
     if theirs == ours {
         Ok(())
     } else {
-        Err(Refusal { message: format!("{} (chainId)", refusal.message), ..refusal })
+        Err(ApiError { message: format!("{} (chainId)", refusal.message), ..refusal })
     }
 }
 
 /// Parses an optional request field, such as `chainId`, as a hex number. The field is parsed only when
 /// needed, so that `eth_call` can tolerate an invalid value that `eth_sendTransaction` rejects.
-fn parse_hex_field(member: Option<&Value>, name: &str) -> Result<Option<u64>, Refusal> {
+fn parse_hex_field(member: Option<&Value>, name: &str) -> Result<Option<u64>, ApiError> {
     let number = member.map(|value| U64::deserialize(value).map(|number| number.to())).transpose();
-    number.map_err(|_| Refusal::new(ErrorCode::Malformed, format!("{name} must be a number in hex")))
+    number.map_err(|_| ApiError::new(ErrorCode::Malformed, format!("{name} must be a number in hex")))
 }
 
 /// The filter object of `eth_getLogs`, which selects logs by block range, contract and topics.
@@ -290,7 +290,7 @@ impl Filter {
     ///
     /// # Errors
     /// Fails if the filter has more than `most` addresses or values for one topic, or an invalid block range.
-    pub(super) fn into_search(self, most: usize) -> Result<Search, Refusal> {
+    pub(super) fn into_search(self, most: usize) -> Result<Search, ApiError> {
         let values = |topic: OneOrMany<Option<B256>>| {
             topic.into_list().into_iter().collect::<Option<_>>().unwrap_or_default()
         };
@@ -306,7 +306,7 @@ impl Filter {
             }
             (None, from, to) => (from.unwrap_or_default(), to.unwrap_or_default()),
             _ => {
-                return Err(Refusal::new(
+                return Err(ApiError::new(
                     ErrorCode::Malformed,
                     "blockHash cannot be combined with fromBlock or toBlock",
                 ));
@@ -343,8 +343,8 @@ fn explicit_height(end: Reference) -> Option<Height> {
 }
 
 /// Returns the error for a block range whose start is above its end.
-pub(super) fn reversed_range_error(from: Height, to: Height) -> Refusal {
-    Refusal::new(
+pub(super) fn reversed_range_error(from: Height, to: Height) -> ApiError {
+    ApiError::new(
         ErrorCode::Malformed,
         format!("invalid block range params: fromBlock {from} is above toBlock {to}"),
     )

@@ -14,7 +14,7 @@ use std::time::Duration;
 use alloy_primitives::{Address, B256, Bytes, eip191_hash_message, hex};
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
-use synod_api::types::{BlockReference, ErrorCode, Refusal};
+use synod_api::types::{ApiError, BlockReference, ErrorCode};
 use synod_types::ethereum::{EthereumKey, EthereumRequest, EthereumSignature};
 use synod_types::{Gas, TransactionId};
 use tokio::sync::Mutex;
@@ -119,7 +119,7 @@ pub(super) async fn send_transaction(mut call: Call<'_>) -> Answer {
     Ok(json(&id))
 }
 
-async fn record_failure(steps: &Steps<'_>, request: Unsigned, refusal: Refusal) -> Result<(), Refusal> {
+async fn record_failure(steps: &Steps<'_>, request: Unsigned, refusal: ApiError) -> Result<(), ApiError> {
     let simulation = request.into_simulation(None, None)?;
     let failed_calls = Arc::clone(&steps.context.failed_calls);
     let record = move |backend: &dyn Backend| {
@@ -129,7 +129,7 @@ async fn record_failure(steps: &Steps<'_>, request: Unsigned, refusal: Refusal) 
     steps.run_on(Lane::Executions, record).await
 }
 
-async fn sign_and_submit(steps: &Steps<'_>, request: Unsigned) -> Result<TransactionId, Refusal> {
+async fn sign_and_submit(steps: &Steps<'_>, request: Unsigned) -> Result<TransactionId, ApiError> {
     let account = find_test_account(steps.context, request.sender())?;
     let _sending = account.sending.lock().await;
     let key = account.key.clone();
@@ -157,7 +157,7 @@ async fn fill_missing_fields(
     steps: &Steps<'_>,
     request: Unsigned,
     sender: Address,
-) -> Result<EthereumRequest, Refusal> {
+) -> Result<EthereumRequest, ApiError> {
     let mut simulation = request.clone().into_simulation(None, None)?;
     let nonce = match simulation.call.nonce {
         Some(nonce) => nonce,
@@ -176,7 +176,7 @@ async fn fill_missing_fields(
 
 /// Returns the gas estimate plus 20 %, because the state may change before the transaction runs. A plain
 /// transfer gets no margin.
-fn estimate_gas_with_margin(backend: &dyn Backend, simulation: &Simulation) -> Result<Gas, Refusal> {
+fn estimate_gas_with_margin(backend: &dyn Backend, simulation: &Simulation) -> Result<Gas, ApiError> {
     let needed = estimate(backend, simulation)?;
     if needed == synod_vm::gas::TRANSACTION {
         return Ok(Gas(needed));
@@ -222,14 +222,14 @@ fn signature(key: &EthereumKey, hash: &B256) -> Bytes {
     [&r[..], &s[..], &[27 + u8::from(is_odd)]].concat().into()
 }
 
-fn find_test_account(context: &Context, address: Option<Address>) -> Result<&TestAccount, Refusal> {
+fn find_test_account(context: &Context, address: Option<Address>) -> Result<&TestAccount, ApiError> {
     let elsewhere = "sign in MetaMask, with cast --private-key, or with hardhat's `accounts`; then eth_sendRawTransaction";
     let Some(accounts) = &context.test_accounts else {
         let sentence = "this node holds no keys: it takes transactions that a wallet signed";
-        return Err(Refusal::new(ErrorCode::Unavailable, sentence).hint(elsewhere));
+        return Err(ApiError::new(ErrorCode::Unavailable, sentence).hint(elsewhere));
     };
     accounts.all().iter().find(|account| Some(account.key.address()) == address).ok_or_else(|| {
         let sentence = "unknown account: this node signs only for the accounts of eth_accounts";
-        Refusal::new(ErrorCode::Unavailable, sentence).hint(format!("name one of them, or {elsewhere}"))
+        ApiError::new(ErrorCode::Unavailable, sentence).hint(format!("name one of them, or {elsewhere}"))
     })
 }

@@ -3,7 +3,7 @@
 
 use alloy_primitives::{Bytes, U64};
 use serde::{Deserialize, Serialize};
-use synod_api::types::{ErrorCode, Refusal, revert_reason};
+use synod_api::types::{ApiError, ErrorCode, revert_reason};
 use synod_ledger::logs::{FoundLog, LogPlace};
 use synod_ledger::simulated_blocks::{Plan, PlannedBlock, PlannedCall, SimulatedBlock};
 use synod_types::{BlockHash, Height, Log, TransactionId, UnixMillis};
@@ -69,7 +69,7 @@ pub(super) async fn simulate(mut call: Call<'_>) -> Answer {
     let request: Request = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
     if request.block_state_calls.is_empty() {
-        return Err(Refusal::new(ErrorCode::Malformed, "empty input: blockStateCalls needs a block"));
+        return Err(ApiError::new(ErrorCode::Malformed, "empty input: blockStateCalls needs a block"));
     }
     let chain_id = call.backend().chain().id;
     let mut calls = request.block_state_calls.iter().flat_map(|block| block.calls.iter().flatten());
@@ -88,7 +88,7 @@ pub(super) async fn simulate(mut call: Call<'_>) -> Answer {
     .await
 }
 
-fn plan_block(block: BlockRequest) -> Result<PlannedBlock, Refusal> {
+fn plan_block(block: BlockRequest) -> Result<PlannedBlock, ApiError> {
     let call = |call: Unsigned| {
         let simulation = call.into_simulation(None, None)?;
         Ok(PlannedCall {
@@ -99,7 +99,7 @@ fn plan_block(block: BlockRequest) -> Result<PlannedBlock, Refusal> {
     };
     Ok(PlannedBlock {
         overrides: overrides(block.state_overrides, block.block_overrides)?.unwrap_or_default(),
-        calls: block.calls.into_iter().flatten().map(call).collect::<Result<_, Refusal>>()?,
+        calls: block.calls.into_iter().flatten().map(call).collect::<Result<_, ApiError>>()?,
     })
 }
 

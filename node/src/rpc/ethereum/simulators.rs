@@ -5,7 +5,7 @@
 
 use alloy_primitives::B256;
 use serde::Serialize;
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 
 use super::network::client_name;
 use crate::rpc::context::{Answer, Call, json};
@@ -14,12 +14,12 @@ use crate::rpc::context::{Answer, Call, json};
 ///
 /// Any advice goes into the error message, because most tools display no other field. The requested name is
 /// echoed only if it looks like a method name, since other text might be a secret (rule RPC-6).
-pub(in crate::rpc) fn no_method(method: &str) -> Refusal {
+pub(in crate::rpc) fn no_method(method: &str) -> ApiError {
     let is_plain = method.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_.".contains(&byte));
     let name = if is_plain && method.len() <= 48 { method } else { "of this name" };
     let sentence = format!("the method {name} does not exist/is not available");
     let Some(("evm" | "hardhat" | "anvil", action)) = method.split_once('_') else {
-        return Refusal::new(ErrorCode::MethodNotFound, sentence);
+        return ApiError::new(ErrorCode::MethodNotFound, sentence);
     };
     let alternatives = "`synod testnet up --test-controls` serves snapshots, time and mining on its gateway's port, and \
         `anvil --fork-url` with this node's address has all such methods";
@@ -35,7 +35,7 @@ pub(in crate::rpc) fn no_method(method: &str) -> Refusal {
         }
         _ => "",
     };
-    Refusal::new(
+    ApiError::new(
         ErrorCode::MethodNotFound,
         format!("{sentence}: Synod is a real network, not a simulator; {alternatives}{command}"),
     )

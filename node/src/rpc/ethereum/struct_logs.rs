@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use alloy_primitives::{Address, B256, U256, hex};
 use serde::Serialize;
 use serde_json::value::RawValue;
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_vm::tracer::StepRecord;
 use synod_vm::{Execution, Status};
 
@@ -47,8 +47,8 @@ pub(super) struct Parts {
 }
 
 /// Returns the error for a trace that does not fit in a response.
-pub(super) fn trace_too_large_error() -> Refusal {
-    Refusal::new(ErrorCode::LimitExceeded, "the trace has more steps than fit in one response")
+pub(super) fn trace_too_large_error() -> ApiError {
+    ApiError::new(ErrorCode::LimitExceeded, "the trace has more steps than fit in one response")
         .hint("set limit, disableStack or disableStorage, or use the callTracer")
 }
 
@@ -60,7 +60,7 @@ pub(super) fn serialize_steps(
     execution: &Execution,
     steps: &[StepRecord],
     parts: Parts,
-) -> Result<Box<RawValue>, Refusal> {
+) -> Result<Box<RawValue>, ApiError> {
     let mut storage: BTreeMap<Address, BTreeMap<B256, B256>> = BTreeMap::new();
     let mut text = format!(
         "{{\"gas\":{},\"failed\":{},\"returnValue\":\"{}\",\"structLogs\":[",

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alloy_primitives::{Bytes, U64};
-use synod_api::types::{ErrorCode, Refusal, SubmitOutcome};
+use synod_api::types::{ApiError, ErrorCode, SubmitOutcome};
 use synod_types::codec::TRANSACTION_LIMIT;
 use synod_types::ethereum::{EthereumError, EthereumTransaction};
 use synod_types::transaction::TransactionError;
@@ -41,20 +41,20 @@ pub(super) async fn raw_transaction_sync(mut call: Call<'_>) -> Answer {
             "the transaction was added to the mempool but was not included in a block within {} ms",
             wait.as_millis()
         );
-        Refusal::new(ErrorCode::NotIncluded, sentence).details(id.to_string().into())
+        ApiError::new(ErrorCode::NotIncluded, sentence).details(id.to_string().into())
     })?;
     // The transaction has been executed, so bypass the bounded thread pools, which could reject this response
     // as busy.
     let available_bytes = steps.response_capacity_fn();
     let written = tokio::task::spawn_blocking(move || json_within(&receipt, available_bytes())).await;
-    written.map_err(|_| Refusal::internal())?.map_err(|too_long| {
+    written.map_err(|_| ApiError::internal())?.map_err(|too_long| {
         too_long.hint(format!(
             "the transaction {id} is in a block; request its receipt with eth_getTransactionReceipt"
         ))
     })
 }
 
-async fn submit_raw(steps: &Steps<'_>, raw: Vec<u8>) -> Result<TransactionId, Refusal> {
+async fn submit_raw(steps: &Steps<'_>, raw: Vec<u8>) -> Result<TransactionId, ApiError> {
     check_size(&raw)?;
     submit(steps, raw.len(), move || decode_raw_transaction(raw.into())).await
 }
@@ -63,15 +63,15 @@ async fn submit_raw(steps: &Steps<'_>, raw: Vec<u8>) -> Result<TransactionId, Re
 ///
 /// # Errors
 /// Fails if the transaction is too large or malformed.
-pub fn decode_raw_transaction(raw: Bytes) -> Result<EthereumTransaction, Refusal> {
+pub fn decode_raw_transaction(raw: Bytes) -> Result<EthereumTransaction, ApiError> {
     check_size(&raw)?;
     EthereumTransaction::from_raw(raw).map_err(decoding_error)
 }
 
-fn check_size(raw: &[u8]) -> Result<(), Refusal> {
+fn check_size(raw: &[u8]) -> Result<(), ApiError> {
     if raw.len() > TRANSACTION_LIMIT {
         let sentence = format!("a transaction is at most {TRANSACTION_LIMIT} bytes");
-        return Err(with_geth_wording(Refusal::new(ErrorCode::TooLarge, sentence)));
+        return Err(with_geth_wording(ApiError::new(ErrorCode::TooLarge, sentence)));
     }
     Ok(())
 }
@@ -81,8 +81,8 @@ fn check_size(raw: &[u8]) -> Result<(), Refusal> {
 pub(super) async fn submit(
     steps: &Steps<'_>,
     bytes: usize,
-    build: impl FnOnce() -> Result<EthereumTransaction, Refusal> + Send + 'static,
-) -> Result<TransactionId, Refusal> {
+    build: impl FnOnce() -> Result<EthereumTransaction, ApiError> + Send + 'static,
+) -> Result<TransactionId, ApiError> {
     let backend = Arc::clone(&steps.context.backend);
     let prepare: Preparation = Box::new(move || {
         let signed = build()?;
@@ -95,7 +95,7 @@ pub(super) async fn submit(
     // A tool that reuses a nonce signs the same bytes again. Returning the hash would suggest that it has
     // paid a second time.
     if submitted.outcome == SubmitOutcome::Included {
-        let refusal = Refusal::new(ErrorCode::NonceTooLow, "a block holds this transaction already")
+        let refusal = ApiError::new(ErrorCode::NonceTooLow, "a block holds this transaction already")
             .hint("to pay once more, sign with the account's next nonce");
         return Err(as_submission_error(refusal));
     }
@@ -103,7 +103,7 @@ pub(super) async fn submit(
 }
 
 /// Rejects the invalid fields for which Ethereum tools expect a specific error message.
-fn check_fields(backend: &dyn Backend, signed: &EthereumTransaction) -> Result<(), Refusal> {
+fn check_fields(backend: &dyn Backend, signed: &EthereumTransaction) -> Result<(), ApiError> {
     let request = signed.request();
     if !request.authorizations.is_empty() && !backend.chain().takes_authorizations {
         return Err(decoding_error(EthereumError::SetCode));
@@ -111,7 +111,7 @@ fn check_fields(backend: &dyn Backend, signed: &EthereumTransaction) -> Result<(
     let tip = request.max_tip;
     let fee = request.max_fee;
     if tip > fee {
-        let refusal = Refusal::from(&TransactionError::TipAboveFee { tip, fee });
+        let refusal = ApiError::from(&TransactionError::TipAboveFee { tip, fee });
         return Err(with_prefix("max priority fee per gas higher than max fee per gas", refusal));
     }
     Ok(())
@@ -144,26 +144,26 @@ pub(super) async fn wait_for_receipt(
 }
 
 /// Returns the error for an Ethereum transaction that is malformed or has an unsupported type.
-pub(super) fn decoding_error(error: EthereumError) -> Refusal {
+pub(super) fn decoding_error(error: EthereumError) -> ApiError {
     let is_of_other_type =
         matches!(error, EthereumError::Blobs | EthereumError::SetCode | EthereumError::UnknownType(_));
-    let refusal = Refusal::from(&TransactionError::from(error));
+    let refusal = ApiError::from(&TransactionError::from(error));
     if is_of_other_type { with_prefix("transaction type not supported", refusal) } else { refusal }
 }
 
 /// Rejects `eth_blobBaseFee`, because the chain does not support blob transactions.
 pub(super) async fn reject_blob_base_fee(_: Call<'_>) -> Answer {
-    Err(Refusal::new(ErrorCode::Unavailable, "this chain keeps no blobs (EIP-4844), so they have no price"))
+    Err(ApiError::new(ErrorCode::Unavailable, "this chain keeps no blobs (EIP-4844), so they have no price"))
 }
 
 /// Rejects `eth_getProof`, because the state is not stored in a Merkle-Patricia trie.
 pub(super) async fn reject_get_proof(_: Call<'_>) -> Answer {
     let sentence = "this ledger's state tree has another form than Ethereum's, so there is no eth_getProof";
-    Err(Refusal::new(ErrorCode::Unavailable, sentence).hint("synod_proof proves a balance"))
+    Err(ApiError::new(ErrorCode::Unavailable, sentence).hint("synod_proof proves a balance"))
 }
 
 /// Prefixes the mempool's rejection with geth's wording. Unlike the VM, the mempool has its own words for nonces.
-pub fn as_submission_error(refusal: Refusal) -> Refusal {
+pub fn as_submission_error(refusal: ApiError) -> ApiError {
     match refusal.code {
         ErrorCode::NonceTooLow => with_prefix("nonce too low", refusal),
         ErrorCode::NonceTooHigh => with_prefix("nonce too high", refusal),

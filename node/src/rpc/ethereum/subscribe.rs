@@ -9,7 +9,7 @@ use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::{PendingSubscriptionSink, RpcModule};
 use jsonrpsee::types::{Extensions, Params};
 use serde::{Deserialize, Serialize};
-use synod_api::types::{BlockReference, Cursor, ErrorCode, Event, EventKind, LogsFilter, Refusal};
+use synod_api::types::{ApiError, BlockReference, Cursor, ErrorCode, Event, EventKind, LogsFilter};
 use synod_types::TransactionId;
 use tokio::sync::broadcast::{self, error::RecvError};
 
@@ -112,7 +112,7 @@ async fn serve(
 
 /// Parses the subscription's parameters and frees their text, which may be large and would otherwise live as
 /// long as the subscription.
-fn parse_subscription(params: Params<'static>, context: &Context) -> Result<Subscription, Refusal> {
+fn parse_subscription(params: Params<'static>, context: &Context) -> Result<Subscription, ApiError> {
     let mut arguments = Arguments::parse(&params, SUBSCRIBE.parameters)?;
     let topic: Topic = arguments.required()?;
     let detail: Option<Detail> = arguments.optional()?;
@@ -129,7 +129,7 @@ fn parse_subscription(params: Params<'static>, context: &Context) -> Result<Subs
         (Topic::NewPendingTransactions, Some(Detail::Whole(whole))) => {
             Ok(Subscription::Arrivals(backend.arrivals(), whole))
         }
-        _ => Err(Refusal::new(ErrorCode::Malformed, "the second parameter does not fit this topic")),
+        _ => Err(ApiError::new(ErrorCode::Malformed, "the second parameter does not fit this topic")),
     }
 }
 
@@ -180,7 +180,7 @@ async fn stream_pending_transactions(
     subscriber: &Subscriber,
     mut arrivals: broadcast::Receiver<TransactionId>,
     whole: bool,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     loop {
         let id = tokio::select! {
             () = subscriber.sink.closed() => return Ok(()),

@@ -10,7 +10,7 @@ use alloy_primitives::{B256, keccak256};
 use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 
 /// The maximum size of the typed data's JSON, in bytes.
 pub(super) const MOST_BYTES: usize = 128 * 1024;
@@ -47,10 +47,10 @@ struct Member {
 }
 
 /// Computes the EIP-712 signing hash. The data may be a JSON object or a string that contains JSON.
-pub(super) fn signing_hash(data: &RawValue) -> Result<B256, Refusal> {
+pub(super) fn signing_hash(data: &RawValue) -> Result<B256, ApiError> {
     let text = serde_json::from_str(data.get()).unwrap_or_else(|_| data.get().to_owned());
     if text.len() > MOST_BYTES {
-        return Err(Refusal::new(
+        return Err(ApiError::new(
             ErrorCode::LimitExceeded,
             format!("typed data has at most {MOST_BYTES} bytes"),
         ));
@@ -58,7 +58,7 @@ pub(super) fn signing_hash(data: &RawValue) -> Result<B256, Refusal> {
     let TypedData { mut types, primary_type, domain, message } =
         serde_json::from_str(&text).map_err(|_| malformed_error())?;
     if types.len() > MOST_TYPES {
-        return Err(Refusal::new(
+        return Err(ApiError::new(
             ErrorCode::LimitExceeded,
             format!("typed data has at most {MOST_TYPES} types"),
         ));
@@ -160,10 +160,10 @@ fn hash_of(words: &[B256]) -> B256 {
 
 /// Returns a generic error for invalid typed data. The parser's own messages are not used, because they echo
 /// the values (rule RPC-6).
-fn malformed_error() -> Refusal {
+fn malformed_error() -> ApiError {
     let sentence =
         "typed data must have types, primaryType, domain and a message that fits its type (EIP-712)";
-    Refusal::new(ErrorCode::Malformed, sentence)
+    ApiError::new(ErrorCode::Malformed, sentence)
 }
 
 #[cfg(test)]
@@ -173,11 +173,11 @@ mod tests {
 
     use super::*;
 
-    fn signing_hash(data: &Value) -> Result<B256, Refusal> {
+    fn signing_hash(data: &Value) -> Result<B256, ApiError> {
         super::signing_hash(&serde_json::value::to_raw_value(data).unwrap())
     }
 
-    fn of_types(types: &Value) -> Result<B256, Refusal> {
+    fn of_types(types: &Value) -> Result<B256, ApiError> {
         signing_hash(&json!({ "types": types, "primaryType": "T0", "domain": {}, "message": { "a": [1] } }))
     }
 

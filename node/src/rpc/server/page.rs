@@ -10,7 +10,7 @@ use std::sync::{Arc, Weak};
 
 use hyper::StatusCode;
 use jsonrpsee::server::{HttpRequest, HttpResponse};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 
 use super::{Shared, socket};
 use crate::rpc::calls::Calls;
@@ -101,7 +101,7 @@ impl PageCalls {
         let message = format!(
             "too many explorer tabs: the node serves at most {limit}, and a remote visitor gets at most half"
         );
-        let refusal = Refusal::new(ErrorCode::Busy, message)
+        let refusal = ApiError::new(ErrorCode::Busy, message)
             .hint("close another tab")
             .details(serde_json::json!({ "limit": limit }));
         error_response(StatusCode::TOO_MANY_REQUESTS, &refusal)

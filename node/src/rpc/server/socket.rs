@@ -17,7 +17,7 @@ use jsonrpsee::types::Id;
 use serde_json::value::RawValue;
 use soketto::connection::Error;
 use soketto::{Incoming, Receiver, Sender};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use tokio::io::BufStream;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
@@ -53,7 +53,7 @@ pub(super) fn accept_upgrade(
     let mut handshake = soketto::handshake::http::Server::new();
     let Ok(response) = handshake.receive_request(&request) else {
         let refusal =
-            Refusal::new(ErrorCode::Malformed, "the request is not a valid upgrade to WebSocket version 13");
+            ApiError::new(ErrorCode::Malformed, "the request is not a valid upgrade to WebSocket version 13");
         return error_response(StatusCode::BAD_REQUEST, &refusal);
     };
     connection.slot.mark_busy();
@@ -158,7 +158,7 @@ async fn read_loop(
 }
 
 fn too_large_response(limit: u32) -> String {
-    let refusal = Refusal::new(ErrorCode::LimitExceeded, format!("a message is at most {limit} bytes"));
+    let refusal = ApiError::new(ErrorCode::LimitExceeded, format!("a message is at most {limit} bytes"));
     message::serialize_error(Id::Null, refusal.hint("split the batch, or send it over HTTP"))
 }
 

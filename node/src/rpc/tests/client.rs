@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
-use synod_api::types::Refusal;
+use synod_api::types::ApiError;
 use synod_test_features::async_wait::with_deadline;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpSocket, TcpStream};
@@ -28,11 +28,11 @@ impl Reply {
 }
 
 /// The refusal in a JSON-RPC response.
-pub(super) fn refusal(response: &Value) -> Refusal {
+pub(super) fn refusal(response: &Value) -> ApiError {
     let error = &response["error"];
     assert!(error.is_object(), "an error was expected: {response}");
     let message = error["message"].as_str().expect("a message");
-    Refusal::from_error(error["code"].as_i64().expect("a number") as i32, message, error.get("data"))
+    ApiError::from_error(error["code"].as_i64().expect("a number") as i32, message, error.get("data"))
 }
 
 pub(super) fn request(method: &str, params: Value) -> Value {

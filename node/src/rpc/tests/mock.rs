@@ -121,15 +121,15 @@ impl Mock {
         self.submitted.lock().unwrap().clone()
     }
 
-    fn insert(&self, transaction: Transaction) -> Result<SubmitView, Refusal> {
-        let verified = transaction.verify(&CHAIN).map_err(|error| Refusal::from(&error))?;
+    fn insert(&self, transaction: Transaction) -> Result<SubmitView, ApiError> {
+        let verified = transaction.verify(&CHAIN).map_err(|error| ApiError::from(&error))?;
         let id = verified.id();
         let mut pool = self.pool.lock().unwrap();
         let mut accounts = Accounts::funded();
         let money = AccountState { nonce: 0, balance: U256::from(u128::MAX), has_code: false };
         accounts.0.insert(verified.sender(), money);
         let inserted = pool.insert(verified, Origin::Local, NOW, &accounts);
-        let replaced = match inserted.map_err(|rejection| Refusal::from(&rejection))? {
+        let replaced = match inserted.map_err(|rejection| ApiError::from(&rejection))? {
             Insertion::Added { replaced, .. } => {
                 let _ = self.arrivals.send(id);
                 replaced
@@ -201,8 +201,8 @@ fn summary(height: Height, parent: BlockHash, salt: u8) -> BlockSummary {
     }
 }
 
-fn not_found(what: &str) -> Refusal {
-    Refusal::new(ErrorCode::NotFound, format!("no such {what}"))
+fn not_found(what: &str) -> ApiError {
+    ApiError::new(ErrorCode::NotFound, format!("no such {what}"))
 }
 
 impl Backend for Mock {
@@ -310,7 +310,7 @@ impl BlockApi for Mock {
         None
     }
 
-    fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, Refusal> {
+    fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, ApiError> {
         let hash = match reference {
             BlockReference::Latest => self.tips.borrow().head.hash,
             BlockReference::Height(height) => {
@@ -326,12 +326,12 @@ impl BlockApi for Mock {
         Ok(view(block, transactions, self.padding))
     }
 
-    fn whole_block(&self, reference: BlockReference) -> Result<Arc<Block>, Refusal> {
+    fn whole_block(&self, reference: BlockReference) -> Result<Arc<Block>, ApiError> {
         self.block_head(reference).map(Arc::new)
     }
 
     /// A block without transactions, whose transactions' root is the hash that the mock has for it.
-    fn block_head(&self, reference: BlockReference) -> Result<Block, Refusal> {
+    fn block_head(&self, reference: BlockReference) -> Result<Block, ApiError> {
         let block = self.block(reference, false)?;
         let commitment = Commitment {
             format: 1,
@@ -348,7 +348,7 @@ impl BlockApi for Mock {
     }
 
     /// Each transaction emits one event without topics. Its data is the block's height.
-    fn block_receipts(&self, block: &Block) -> Result<SharedReceipts, Refusal> {
+    fn block_receipts(&self, block: &Block) -> Result<SharedReceipts, ApiError> {
         let chain = self.chain();
         let hash = BlockHash(block.commitment.transactions_root);
         if chain.best_at(block.height()) != Some(hash) {
@@ -367,18 +367,18 @@ impl BlockApi for Mock {
         Ok(chain.blocks[&hash].1.iter().map(receipt).collect::<Vec<_>>().into())
     }
 
-    fn headers(&self, from: Height, count: u32) -> Result<Vec<[u8; HEADER_LENGTH]>, Refusal> {
+    fn headers(&self, from: Height, count: u32) -> Result<Vec<[u8; HEADER_LENGTH]>, ApiError> {
         let length = self.chain().best.len() as u64;
         Ok((from.0..length).take(count as usize).map(|height| [height as u8; HEADER_LENGTH]).collect())
     }
 
-    fn active_blocks(&self, _: u32, _: Option<Height>) -> Result<ActiveBlocks, Refusal> {
-        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot search its blocks at the moment"))
+    fn active_blocks(&self, _: u32, _: Option<Height>) -> Result<ActiveBlocks, ApiError> {
+        Err(ApiError::new(ErrorCode::Unavailable, "this node cannot search its blocks at the moment"))
     }
 }
 
 impl EventApi for Mock {
-    fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal> {
+    fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, ApiError> {
         let chain = self.chain();
         let tips = chain.tips();
         let end = if query.boundary == Boundary::Settled { tips.settled } else { tips.head };
@@ -397,7 +397,7 @@ impl EventApi for Mock {
         Ok(steps.into_iter().map(event).collect())
     }
 
-    fn changes_via_abandoned(&self, query: ChangesQuery, _: &mut u64) -> Result<Vec<Event>, Refusal> {
+    fn changes_via_abandoned(&self, query: ChangesQuery, _: &mut u64) -> Result<Vec<Event>, ApiError> {
         self.changes(query)
     }
 
@@ -415,9 +415,9 @@ impl EventApi for Mock {
 }
 
 impl AccountApi for Mock {
-    fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, Refusal> {
+    fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, ApiError> {
         if at.is_some_and(|at| at != BlockReference::Latest) {
-            return Err(Refusal::new(ErrorCode::Pruned, "pruned"));
+            return Err(ApiError::new(ErrorCode::Pruned, "pruned"));
         }
         let head = self.tips.borrow().head;
         Ok(AccountView {
@@ -434,7 +434,7 @@ impl AccountApi for Mock {
         })
     }
 
-    fn proof(&self, _: Address, _: bool) -> Result<ProofView, Refusal> {
+    fn proof(&self, _: Address, _: bool) -> Result<ProofView, ApiError> {
         panic!("a fault of the backend, at /secret/path");
     }
 }
@@ -446,14 +446,14 @@ impl HistoryApi for Mock {
         cursor: Option<&str>,
         _: u32,
         _: HistoryKinds,
-    ) -> Result<HistoryPage, Refusal> {
+    ) -> Result<HistoryPage, ApiError> {
         self.wait();
         let next_cursor = cursor.is_none().then(|| "next".to_owned());
         Ok(HistoryPage { items: Vec::new(), next_cursor, height: Height(0), base_height: Height(0) })
     }
 
-    fn nonce_uses(&self, _: Address, _: &[u64], _: Option<&str>) -> Result<NonceUsesPage, Refusal> {
-        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot search its blocks at the moment"))
+    fn nonce_uses(&self, _: Address, _: &[u64], _: Option<&str>) -> Result<NonceUsesPage, ApiError> {
+        Err(ApiError::new(ErrorCode::Unavailable, "this node cannot search its blocks at the moment"))
     }
 }
 
@@ -471,7 +471,7 @@ impl TransactionApi for Mock {
         self.arrivals.subscribe()
     }
 
-    fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, Refusal> {
+    fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, ApiError> {
         let pool = self.pool.lock().unwrap();
         let found = pool.find(id).map(|entry| entry.transaction.clone());
         let status = if found.is_some() { TransactionStatus::Pending } else { TransactionStatus::Unknown };
@@ -499,7 +499,7 @@ impl TransactionApi for Mock {
         false
     }
 
-    fn pool(&self, sender: Option<Address>) -> Result<PoolView, Refusal> {
+    fn pool(&self, sender: Option<Address>) -> Result<PoolView, ApiError> {
         let pool = self.pool.lock().unwrap();
         let listed = |entry: synod_pool::Listed<'_>| PoolEntry {
             id: entry.transaction.id(),
@@ -527,7 +527,7 @@ impl TransactionApi for Mock {
         })
     }
 
-    fn pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, Refusal> {
+    fn pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, ApiError> {
         let pool = self.pool.lock().unwrap();
         let wanted =
             pool.all().filter(|entry| sender.is_none_or(|sender| entry.transaction.sender() == sender));
@@ -538,7 +538,7 @@ impl TransactionApi for Mock {
 }
 
 impl PendingApi for Mock {
-    fn pending_block(&self) -> Result<(Block, Vec<Receipt>), Refusal> {
+    fn pending_block(&self) -> Result<(Block, Vec<Receipt>), ApiError> {
         let head = self.block_head(BlockReference::Latest)?;
         let parent = head.hash();
         let time = self.status().clock.max(head.time());
@@ -554,7 +554,7 @@ impl PendingApi for Mock {
         Ok((Block { header, commitment, transactions: Vec::new() }, Vec::new()))
     }
 
-    fn pending_account(&self, address: Address, slot: B256) -> Result<PendingAccount, Refusal> {
+    fn pending_account(&self, address: Address, slot: B256) -> Result<PendingAccount, ApiError> {
         let account = self.account(address, None)?;
         Ok(PendingAccount {
             nonce: account.pending_nonce,
@@ -570,7 +570,7 @@ impl PendingApi for Mock {
 }
 
 impl ContractApi for Mock {
-    fn call(&self, simulation: &Simulation) -> Result<CallView, Refusal> {
+    fn call(&self, simulation: &Simulation) -> Result<CallView, ApiError> {
         self.wait();
         let head = self.tips.borrow().head;
         Ok(CallView {
@@ -587,7 +587,7 @@ impl ContractApi for Mock {
         })
     }
 
-    fn estimate_gas(&self, _: &Simulation) -> Result<EstimateView, Refusal> {
+    fn estimate_gas(&self, _: &Simulation) -> Result<EstimateView, ApiError> {
         self.wait();
         let head = self.tips.borrow().head;
         let gas = Some(21_000);
@@ -608,15 +608,15 @@ impl ContractApi for Mock {
         simulation.call.gas_limit.unwrap_or_default()
     }
 
-    fn simulate(&self, _: &Plan, _: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, Refusal> {
-        Err(Refusal::new(ErrorCode::NotReady, "this node cannot run calls now"))
+    fn simulate(&self, _: &Plan, _: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, ApiError> {
+        Err(ApiError::new(ErrorCode::NotReady, "this node cannot run calls now"))
     }
 
-    fn logs(&self, _: LogsRequest) -> Result<LogsPage, Refusal> {
+    fn logs(&self, _: LogsRequest) -> Result<LogsPage, ApiError> {
         Ok(LogsPage { logs: Vec::new(), next_cursor: None, height: self.tips.borrow().head.height })
     }
 
-    fn code(&self, address: Address, _: Option<BlockReference>) -> Result<CodeView, Refusal> {
+    fn code(&self, address: Address, _: Option<BlockReference>) -> Result<CodeView, ApiError> {
         let head = self.tips.borrow().head;
         let code = Default::default();
         let code_hash = None;
@@ -628,20 +628,20 @@ impl ContractApi for Mock {
         address: Address,
         slot: B256,
         _: Option<BlockReference>,
-    ) -> Result<StorageView, Refusal> {
+    ) -> Result<StorageView, ApiError> {
         let head = self.tips.borrow().head;
         Ok(StorageView { address, slot, value: B256::ZERO, height: head.height, block_hash: head.hash })
     }
 }
 
 impl TraceApi for Mock {
-    fn trace(&self, _: TransactionId) -> Result<TraceView, Refusal> {
+    fn trace(&self, _: TransactionId) -> Result<TraceView, ApiError> {
         Err(not_found("transaction"))
     }
 }
 
 impl<T: Tracer> TraceWith<T> for Mock {
-    fn execute_with_tracer(&self, _: &Traced, _: T) -> Result<(Execution, T), Refusal> {
+    fn execute_with_tracer(&self, _: &Traced, _: T) -> Result<(Execution, T), ApiError> {
         Err(not_found("transaction"))
     }
 
@@ -650,7 +650,7 @@ impl<T: Tracer> TraceWith<T> for Mock {
         _: &Block,
         _: &dyn Fn() -> T,
         _: &mut dyn FnMut(TransactionId, Execution, T) -> bool,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         Ok(())
     }
 }
@@ -660,36 +660,36 @@ impl CommitteeApi for Mock {
         false
     }
 
-    fn validators(&self) -> Result<CommitteeView, Refusal> {
-        Err(Refusal::no_committee())
+    fn validators(&self) -> Result<CommitteeView, ApiError> {
+        Err(ApiError::no_committee())
     }
 
-    fn certificate(&self, _: Option<BlockReference>) -> Result<CertificateView, Refusal> {
-        Err(Refusal::no_committee())
+    fn certificate(&self, _: Option<BlockReference>) -> Result<CertificateView, ApiError> {
+        Err(ApiError::no_committee())
     }
 
     fn covering_certificate(&self, _: Height) -> Option<Bytes> {
         None
     }
 
-    fn epoch_ends(&self, _: std::ops::Range<Epoch>) -> Result<Vec<Bytes>, Refusal> {
-        Err(Refusal::no_committee())
+    fn epoch_ends(&self, _: std::ops::Range<Epoch>) -> Result<Vec<Bytes>, ApiError> {
+        Err(ApiError::no_committee())
     }
 
-    fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal> {
-        Err(Refusal::no_committee())
+    fn evidence(&self) -> Result<Vec<EvidenceView>, ApiError> {
+        Err(ApiError::no_committee())
     }
 
     fn read_index(&self) -> ResponseFuture<'_, ReadIndexView> {
-        Box::pin(async { Err(Refusal::no_committee()) })
+        Box::pin(async { Err(ApiError::no_committee()) })
     }
 
     fn readiness(&self) -> ResponseFuture<'_, ReadinessView> {
-        Box::pin(async { Err(Refusal::no_committee()) })
+        Box::pin(async { Err(ApiError::no_committee()) })
     }
 
-    fn rules(&self, _: Option<Address>, _: Option<BlockReference>) -> Result<RulesView, Refusal> {
-        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot read the chain rules at the moment"))
+    fn rules(&self, _: Option<Address>, _: Option<BlockReference>) -> Result<RulesView, ApiError> {
+        Err(ApiError::new(ErrorCode::Unavailable, "this node cannot read the chain rules at the moment"))
     }
 }
 
@@ -702,7 +702,7 @@ impl MiningApi for Mock {
         Box::pin(async move {
             let mut tips = self.tips.subscribe();
             while wait.as_deref() == Some(tips.borrow().head.hash.to_string().as_str()) {
-                tips.changed().await.map_err(|_| Refusal::internal())?;
+                tips.changed().await.map_err(|_| ApiError::internal())?;
             }
             let head = tips.borrow().head;
             Ok(TemplateView {
@@ -742,7 +742,7 @@ impl TestNetworkApi for Mock {
         false
     }
 
-    fn test_operation(&self, _: B256, _: Operation) -> Result<(), Refusal> {
+    fn test_operation(&self, _: B256, _: Operation) -> Result<(), ApiError> {
         Err(controls::unavailable_error())
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use alloy_primitives::hex::encode_prefixed;
 use serde_json::{Value, json};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_pool::fixture::CHAIN;
 use synod_test_features::async_wait::until;
 use synod_test_features::wait::DEADLINE;
@@ -130,7 +130,7 @@ async fn the_memory_for_queued_transactions_is_bounded_and_released() {
 fn rejecting_after(work: impl FnOnce() + Send + 'static) -> Preparation {
     Box::new(|| {
         work();
-        Err(Refusal::new(ErrorCode::Malformed, "on purpose"))
+        Err(ApiError::new(ErrorCode::Malformed, "on purpose"))
     })
 }
 

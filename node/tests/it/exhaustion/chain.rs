@@ -4,7 +4,7 @@
 use alloy_primitives::{address, hex};
 use serde_json::{Value, json};
 use synod_api::client::{self, Url, http};
-use synod_api::types::Refusal;
+use synod_api::types::ApiError;
 use synod_test_features::wait::poll;
 use synod_types::amount::{GWEI, SYN};
 use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest};
@@ -99,7 +99,7 @@ impl FullChain {
         self.try_request(method, params).unwrap_or_else(|refusal| panic!("{method}: {refusal}"))
     }
 
-    fn try_request(&self, method: &str, params: Value) -> Result<Value, Refusal> {
+    fn try_request(&self, method: &str, params: Value) -> Result<Value, ApiError> {
         client::decode_response(
             &http::post(&self.url, &client::encode_request(1, method, params), request_timeout()).unwrap(),
         )

@@ -4,7 +4,7 @@ use std::hint::black_box;
 
 use serde_json::{Value, json};
 use synod_api::client::{Url, decode_batch_response, decode_response};
-use synod_api::types::{BlockView, ErrorCode, Event, Refusal, TransactionView, revert_reason};
+use synod_api::types::{ApiError, BlockView, ErrorCode, Event, TransactionView, revert_reason};
 use synod_hostile::Decoder;
 use synod_ledger::testing;
 use synod_types::{Address, B256, BlockHash, U256};
@@ -40,7 +40,7 @@ fn batch_response() -> Decoder {
 
 fn error_response() -> Value {
     let refusal =
-        Refusal::new(ErrorCode::Busy, "the node is busy").hint("try again").details(json!({"limit": 1}));
+        ApiError::new(ErrorCode::Busy, "the node is busy").hint("try again").details(json!({"limit": 1}));
     let error = json!({"code": refusal.code.number(), "message": refusal.message, "data": refusal.to_data()});
     json!({"jsonrpc": "2.0", "id": 1, "error": error})
 }

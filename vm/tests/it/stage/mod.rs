@@ -6,7 +6,7 @@ use alloy_primitives::{Address, Bytes, U256};
 pub use synod_vm::bench::assembler;
 use synod_vm::bench::assembler::assemble;
 use synod_vm::tracer::Tracer;
-use synod_vm::{Block, Execution, Refusal, Transaction, Vm, World};
+use synod_vm::{Block, Execution, InvalidTransaction, Transaction, Vm, World};
 
 pub const SENDER: Address = Address::with_last_byte(0xaa);
 pub const COINBASE: Address = Address::with_last_byte(0xcb);
@@ -72,7 +72,7 @@ impl Stage {
     }
 
     /// Executes, checks that money is conserved, and makes the changes.
-    pub fn execute(&mut self, transaction: &Transaction) -> Result<Execution, Refusal> {
+    pub fn execute(&mut self, transaction: &Transaction) -> Result<Execution, InvalidTransaction> {
         let execution = self.vm.execute(&self.world, &self.block, transaction)?;
         let before = self.world.total();
         self.world.apply(&execution.diff);

@@ -1,7 +1,7 @@
 //! Tests `chain diff` on pruned nodes.
 
 use serde_json::{Value, json};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 
 use super::{Compared, Presented, TIP, WHOLE};
 use crate::support::ran;
@@ -85,7 +85,7 @@ fn a_lasting_refusal_keeps_its_code_and_names_the_node() {
     let pair = Compared::<2>::new("diff");
     for code in [ErrorCode::Pruned, ErrorCode::Internal, ErrorCode::NotReady] {
         pair.proxies[1].respond_with(move |call| match call.method {
-            "synod_account" => Err(Refusal::new(code, "no account today")),
+            "synod_account" => Err(ApiError::new(code, "no account today")),
             _ => call.forward(),
         });
         let error = pair.net.assert_fails_with(&pair.arguments(), "no account today");

@@ -7,7 +7,7 @@ mod audit;
 mod diff;
 
 use serde_json::{Value, json};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 
 use crate::support::falsifying_proxy::{Answer, Call, FalsifyingProxy};
 use crate::support::net::Net;
@@ -44,7 +44,7 @@ impl Presented {
     fn respond(self, call: &Call<'_>, real_hashes: &[Value]) -> Answer {
         let mut response = call.forward()?;
         let height = response["height"].as_u64().unwrap_or_default();
-        let pruned = Err(Refusal::new(ErrorCode::Pruned, "pruned"));
+        let pruned = Err(ApiError::new(ErrorCode::Pruned, "pruned"));
         match call.method {
             "synod_status" => {
                 response["head"]["height"] = json!(self.tip);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_types::B256;
 
 use super::payment_failures::PaymentFailure;
@@ -133,7 +133,7 @@ fn under_a_committee_a_rival_that_only_the_rejection_shows_gets_no_advice_to_out
     fixture.proxy.respond_with(|call| {
         if call.method == "synod_submit" {
             let refusal =
-                Refusal::new(ErrorCode::ReplacementUnderpriced, "another transaction has this nonce");
+                ApiError::new(ErrorCode::ReplacementUnderpriced, "another transaction has this nonce");
             return Err(refusal.details(json!({"existing": B256::repeat_byte(7)})));
         }
         call.forward()

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::json;
 use synod_api::codes;
 use synod_api::diagnosis::duration;
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 use synod_client::failure::{Exit, Failure};
 use synod_types::{Address, Height, TransactionId};
 
@@ -190,10 +190,10 @@ impl Payer<'_> {
         })
     }
 
-    fn rejection_error(&self, key: PaymentKey, id: TransactionId, refusal: &Refusal) -> PaymentError {
+    fn rejection_error(&self, key: PaymentKey, id: TransactionId, refusal: &ApiError) -> PaymentError {
         let journal = self.journal();
         let payment = journal.payment(key);
-        let mut failure = rejection_failure(&Refusal { hint: None, ..refusal.clone() });
+        let mut failure = rejection_failure(&ApiError { hint: None, ..refusal.clone() });
         if journal.status(key) == Status::Pending {
             let is_presigned = self
                 .engine

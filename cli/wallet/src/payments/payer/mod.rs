@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 
 use synod_api::client::Answers;
 use synod_api::codes;
-use synod_api::types::{Refusal, SubmitView, TransactionStatusView};
+use synod_api::types::{ApiError, SubmitView, TransactionStatusView};
 use synod_client::Checked;
 use synod_client::check::missing_proof_failure;
 use synod_client::failure::{Failure, Outcome};
@@ -102,7 +102,7 @@ pub struct Payer<'a> {
 struct LatestResponses {
     receipts: Vec<Checked<TransactionStatusView>>,
     /// For each transaction in the last submitted batch, the first rejection that a node returned, if any.
-    refusals: Vec<Option<Refusal>>,
+    refusals: Vec<Option<ApiError>>,
     /// The reason why the last query to the nodes failed or could not be verified, if any.
     problem: Option<Failure>,
     /// The reason why the last submission failed at every node, if it did. A later query may well succeed.

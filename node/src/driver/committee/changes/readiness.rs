@@ -11,7 +11,7 @@ use std::time::Duration;
 use alloy_primitives::Bytes;
 use serde::{Deserialize, Serialize};
 use synod_api::types::{
-    CandidateView, CaughtView, ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView, Refusal,
+    ApiError, CandidateView, CaughtView, ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView,
 };
 use synod_consensus_core::agreement::proves;
 use synod_consensus_core::committee::{MemberIndex, Stand};
@@ -112,9 +112,9 @@ impl ReadinessSurvey {
     ///
     /// # Errors
     /// Fails with `busy` while another client's query is in progress.
-    pub(in crate::driver) async fn query_members(&self) -> Result<ReadinessView, Refusal> {
+    pub(in crate::driver) async fn query_members(&self) -> Result<ReadinessView, ApiError> {
         let _place = self.query_permit.try_acquire().map_err(|_| {
-            Refusal::new(ErrorCode::Busy, "another readiness query is already in progress")
+            ApiError::new(ErrorCode::Busy, "another readiness query is already in progress")
                 .hint("try again in a few seconds")
         })?;
         let current = self.shared_epoch.current();
@@ -236,7 +236,7 @@ impl ReadinessSurvey {
     }
 
     /// Verifies the reported evidence, and returns the members that it proves to be Byzantine.
-    async fn verify_evidence(&self, caught: Vec<&MisbehaviourProof>) -> Result<Vec<CaughtView>, Refusal> {
+    async fn verify_evidence(&self, caught: Vec<&MisbehaviourProof>) -> Result<Vec<CaughtView>, ApiError> {
         if caught.is_empty() {
             return Ok(Vec::new());
         }
@@ -245,7 +245,7 @@ impl ReadinessSurvey {
         let epochs: Vec<_> = caught.iter().map(|caught| caught.epoch).collect();
         let committees = self.disk_reader.run(move || stored.committees(genesis, epochs.into_iter()));
         let committees = timeout(TIMEOUT, committees).await.map_err(|_| {
-            Refusal::new(ErrorCode::NotReady, "this node's disk does not respond").hint("query another node")
+            ApiError::new(ErrorCode::NotReady, "this node's disk does not respond").hint("query another node")
         })?;
         let mut byzantine = BTreeMap::<PublicKey, CaughtView>::new();
         for MisbehaviourProof { epoch, evidence } in caught {

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use alloy_primitives::{Address, U64};
 use serde::Deserialize;
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 
 use crate::rpc::ethereum::reference::Reference;
 
@@ -34,12 +34,12 @@ enum Mode {
 
 impl TraceFilter {
     /// Fails if `fromAddress` and `toAddress` together list more than `max_addresses` addresses.
-    pub(super) fn check_size(&self, max_addresses: usize) -> Result<(), Refusal> {
+    pub(super) fn check_size(&self, max_addresses: usize) -> Result<(), ApiError> {
         let addresses: usize = self.from_address.iter().chain(&self.to_address).map(BTreeSet::len).sum();
         if addresses > max_addresses {
             let message = format!("a filter may list at most {max_addresses} addresses");
             return Err(
-                Refusal::new(ErrorCode::LimitExceeded, message).hint("split it into several requests")
+                ApiError::new(ErrorCode::LimitExceeded, message).hint("split it into several requests")
             );
         }
         Ok(())

@@ -7,7 +7,7 @@
 //! the result, and a transaction with many unrelated calls cannot make its block untraceable.
 
 use alloy_primitives::{Address, U256};
-use synod_api::types::Refusal;
+use synod_api::types::ApiError;
 use synod_vm::Status;
 use synod_vm::fork::{Fork, ForkName};
 use synod_vm::tracer::{CallEnd, CallStart, Tracer};
@@ -73,7 +73,7 @@ impl<'a> FlatTracer<'a> {
     }
 
     /// Returns the traces on the requested page, or an error if they exceed the size limit.
-    pub(super) fn into_traces(self) -> Result<impl Iterator<Item = FlatTrace>, Refusal> {
+    pub(super) fn into_traces(self) -> Result<impl Iterator<Item = FlatTrace>, ApiError> {
         if self.bytes > self.selection.max_bytes {
             return Err(too_many_traces(self.selection.max_bytes));
         }

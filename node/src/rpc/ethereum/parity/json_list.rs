@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use serde_json::value::RawValue;
-use synod_api::types::Refusal;
+use synod_api::types::ApiError;
 
 use crate::rpc::context::{json_within, response_too_large_error};
 
@@ -23,7 +23,7 @@ impl JsonList {
     }
 
     /// Appends an item, or fails if the list would exceed its limit.
-    pub(super) fn push(&mut self, item: &impl Serialize) -> Result<(), Refusal> {
+    pub(super) fn push(&mut self, item: &impl Serialize) -> Result<(), ApiError> {
         let free_bytes = self.max_bytes.saturating_sub(self.bytes);
         let item = json_within(item, free_bytes).map_err(|_| too_many_traces(self.max_bytes))?;
         self.bytes += item.get().len() + ",".len();
@@ -32,7 +32,7 @@ impl JsonList {
     }
 }
 
-pub(super) fn too_many_traces(max_bytes: usize) -> Refusal {
+pub(super) fn too_many_traces(max_bytes: usize) -> ApiError {
     response_too_large_error(max_bytes)
         .hint("request the traces in pages, with `after` and `count` of trace_filter")
 }

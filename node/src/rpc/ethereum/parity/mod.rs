@@ -30,7 +30,7 @@ use std::time::{Duration, Instant};
 
 use alloy_primitives::{Address, B256, Bytes};
 use serde::{Deserialize, Serialize};
-use synod_api::types::{BlockReference, ErrorCode, Refusal};
+use synod_api::types::{ApiError, BlockReference, ErrorCode};
 use synod_types::{Block, Height, TransactionId};
 use synod_vm::Execution;
 
@@ -126,7 +126,7 @@ pub(super) async fn replay(mut call: Call<'_>) -> Answer {
     let at = call.arguments.required()?;
     let types: Vec<TraceType> = call.arguments.required()?;
     if types.contains(&TraceType::VmTrace) {
-        return Err(Refusal::new(ErrorCode::Unavailable, "vmTrace is not supported")
+        return Err(ApiError::new(ErrorCode::Unavailable, "vmTrace is not supported")
             .hint("debug_traceBlockByNumber returns the executed instructions"));
     }
     let max_bytes = call.max_response_bytes();
@@ -140,7 +140,7 @@ fn trace_transaction(
     backend: &dyn Backend,
     id: TransactionId,
     max_bytes: usize,
-) -> Result<JsonList, Refusal> {
+) -> Result<JsonList, ApiError> {
     let view = backend.transaction(id)?;
     let selection = TraceSelection { filter: &TraceFilter::default(), hidden_precompiles: None, max_bytes };
     let (_, tracer) = backend.execute_with_tracer(&Traced::Transaction(id), FlatTracer::new(selection, 0))?;
@@ -161,7 +161,7 @@ fn trace_transaction(
     Ok(traces)
 }
 
-fn trace_block(backend: &dyn Backend, at: Reference, max_bytes: usize) -> Result<JsonList, Refusal> {
+fn trace_block(backend: &dyn Backend, at: Reference, max_bytes: usize) -> Result<JsonList, ApiError> {
     let mut traces = JsonList::new(max_bytes);
     let selection = TraceSelection { filter: &TraceFilter::default(), hidden_precompiles: None, max_bytes };
     for_each_transaction(backend, &*load_block(backend, at)?, selection, 0, |mut location, _, tracer| {
@@ -173,7 +173,7 @@ fn trace_block(backend: &dyn Backend, at: Reference, max_bytes: usize) -> Result
     Ok(traces)
 }
 
-fn search(backend: &dyn Backend, filter: &TraceFilter, max_bytes: usize) -> Result<JsonList, Refusal> {
+fn search(backend: &dyn Backend, filter: &TraceFilter, max_bytes: usize) -> Result<JsonList, ApiError> {
     let from = filter.from_block.unwrap_or(Reference::Earliest);
     let (from, to) = logs::resolve_range(backend, from, filter.to_block.unwrap_or_default())?;
     if to.0 - from.0 >= FILTER_BLOCKS {
@@ -217,7 +217,7 @@ fn replay_block(
     at: Reference,
     types: &[TraceType],
     max_bytes: usize,
-) -> Result<JsonList, Refusal> {
+) -> Result<JsonList, ApiError> {
     let wants_trace = types.contains(&TraceType::Trace);
     let wants_state_diff = types.contains(&TraceType::StateDiff);
     let block = load_block(backend, at)?;
@@ -246,7 +246,7 @@ fn replay_block(
     Ok(replays)
 }
 
-fn load_block(backend: &dyn Backend, at: Reference) -> Result<Arc<Block>, Refusal> {
+fn load_block(backend: &dyn Backend, at: Reference) -> Result<Arc<Block>, ApiError> {
     match at.resolve_unless_pending(backend) {
         Some(at) => backend.whole_block(at),
         None => Ok(backend.pending_block()?.0.into()),
@@ -260,8 +260,8 @@ fn for_each_transaction(
     block: &Block,
     selection: TraceSelection<'_>,
     earlier_matches: u64,
-    mut visit: impl FnMut(Location, &Execution, FlatTracer<'_>) -> Result<(), Refusal>,
-) -> Result<u64, Refusal> {
+    mut visit: impl FnMut(Location, &Execution, FlatTracer<'_>) -> Result<(), ApiError>,
+) -> Result<u64, ApiError> {
     let block_hash = block.hash().0;
     let block_number = block.height().0;
     let match_count = Cell::new(earlier_matches);
@@ -278,6 +278,6 @@ fn for_each_transaction(
     outcome.map(|()| match_count.get())
 }
 
-fn append(traces: &mut JsonList, tracer: FlatTracer<'_>, location: Location) -> Result<(), Refusal> {
+fn append(traces: &mut JsonList, tracer: FlatTracer<'_>, location: Location) -> Result<(), ApiError> {
     tracer.into_traces()?.try_for_each(|trace| traces.push(&LocatedTrace { trace, location }))
 }

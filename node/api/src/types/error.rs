@@ -83,7 +83,7 @@ impl std::fmt::Display for ErrorCode {
 /// An RPC error, with a machine-readable code, a message for people, and an optional hint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
-pub struct Refusal {
+pub struct ApiError {
     /// The machine-readable error code.
     pub code: ErrorCode,
     /// The human-readable description of the error.
@@ -104,7 +104,7 @@ struct Data {
     details: Option<Value>,
 }
 
-impl Refusal {
+impl ApiError {
     /// Returns the error for a committee method that is called under proof of work, which has neither members
     /// nor certificates.
     pub fn no_committee() -> Self {
@@ -169,14 +169,14 @@ fn code_named(name: &str) -> Option<ErrorCode> {
     ErrorCode::ALL.iter().copied().find(|code| code.as_str() == name)
 }
 
-impl From<Refusal> for ErrorObjectOwned {
-    fn from(refusal: Refusal) -> Self {
+impl From<ApiError> for ErrorObjectOwned {
+    fn from(refusal: ApiError) -> Self {
         let data = refusal.to_data();
         Self::owned(refusal.code.number(), refusal.message, Some(data))
     }
 }
 
-impl From<&TransactionError> for Refusal {
+impl From<&TransactionError> for ApiError {
     fn from(error: &TransactionError) -> Self {
         let refuse = |code| Self::new(code, error.to_string());
         match error {
@@ -217,11 +217,11 @@ mod tests {
 
     #[test]
     fn a_refusal_round_trips_through_a_json_rpc_error() {
-        let refusal = Refusal::new(ErrorCode::FeeTooLow, "the fee is too low")
+        let refusal = ApiError::new(ErrorCode::FeeTooLow, "the fee is too low")
             .hint("raise it")
             .details(serde_json::json!({"needed": "7"}));
         let data = refusal.to_data();
-        assert_eq!(Refusal::from_error(-32000, "the fee is too low", Some(&data)), refusal);
-        assert_eq!(Refusal::from_error(-32601, "?", None).code, ErrorCode::MethodNotFound);
+        assert_eq!(ApiError::from_error(-32000, "the fee is too low", Some(&data)), refusal);
+        assert_eq!(ApiError::from_error(-32601, "?", None).code, ErrorCode::MethodNotFound);
     }
 }

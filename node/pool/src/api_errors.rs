@@ -1,11 +1,11 @@
 //! Converts mempool errors into RPC errors, each with a stable code and a hint.
 
 use serde_json::json;
-use synod_api::types::{ErrorCode, Refusal};
+use synod_api::types::{ApiError, ErrorCode};
 
 use crate::{Rejection, verify};
 
-impl From<&Rejection> for Refusal {
+impl From<&Rejection> for ApiError {
     fn from(rejection: &Rejection) -> Self {
         let (code, hint, details) = rpc_error_parts(rejection);
         let hint = match rejection {
@@ -19,7 +19,7 @@ impl From<&Rejection> for Refusal {
     }
 }
 
-impl From<verify::Busy> for Refusal {
+impl From<verify::Busy> for ApiError {
     fn from(busy: verify::Busy) -> Self {
         Self::new(ErrorCode::Busy, busy.to_string())
             .hint("submit the same transaction again shortly; it cannot be executed twice")

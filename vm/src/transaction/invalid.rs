@@ -5,7 +5,7 @@ use alloy_primitives::U256;
 
 /// The reason why a transaction is invalid and was not executed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
+pub enum InvalidTransaction {
     /// The nonce was already used.
     #[error("nonce too low: the account's next nonce is {expected}, but the transaction has {found}")]
     NonceTooLow {
