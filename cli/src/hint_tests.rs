@@ -1,8 +1,6 @@
 //! Checks that every `synod …` command and flag quoted in Synod's messages is accepted by the argument
 //! parser.
 
-#![allow(clippy::unwrap_used)]
-
 use std::path::{Path, PathBuf};
 
 use clap::error::ErrorKind;

@@ -182,7 +182,6 @@ fn names_in(directory: &File) -> io::Result<BTreeSet<CString>> {
 
 /// Only root can change a file's owner, so these tests check nothing when run by other users.
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use std::fs;
     use std::os::unix::fs::{chown, symlink};

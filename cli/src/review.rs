@@ -131,6 +131,8 @@ impl Review {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use synod_types::genesis::Contract;
 
     use super::*;
@@ -158,10 +160,10 @@ mod tests {
         genesis.ethereum_transactions = false;
         let ethereum = [(owner, AccountKind::Ethereum)].into();
         assert!(check_native_payer(&genesis, &ethereum).is_err());
-        assert!(matches!(check_native_payer(&genesis, &BTreeMap::new()), Ok(Some(_))));
-        assert!(matches!(check_native_payer(&genesis, &[(owner, AccountKind::Native)].into()), Ok(None)));
+        assert_matches!(check_native_payer(&genesis, &BTreeMap::new()), Ok(Some(_)));
+        assert_matches!(check_native_payer(&genesis, &[(owner, AccountKind::Native)].into()), Ok(None));
         genesis.ethereum_transactions = true;
-        assert!(matches!(check_native_payer(&genesis, &ethereum), Ok(None)));
+        assert_matches!(check_native_payer(&genesis, &ethereum), Ok(None));
     }
 
     #[test]
@@ -175,8 +177,6 @@ mod tests {
         assert_eq!(review.removed_member_access_warnings().count(), 0, "everybody reads an open network");
         review.settings.closed = true;
         let lines: Vec<String> = review.removed_member_access_warnings().collect();
-        assert!(
-            matches!(&lines[..], [first, second] if first.ends_with("deny node lyon") && second.ends_with("deny node office"))
-        );
+        assert_matches!(&lines[..], [first, second] if first.ends_with("deny node lyon") && second.ends_with("deny node office"));
     }
 }

@@ -171,7 +171,6 @@ fn usage_failure(error: &clap::Error) -> Failure {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use clap::CommandFactory;
 

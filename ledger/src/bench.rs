@@ -460,8 +460,6 @@ fn peak_memory_bytes() -> u64 {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     /// Checks that the benchmarks complete with small workloads. Their speed is not tested.

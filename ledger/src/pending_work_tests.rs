@@ -1,6 +1,4 @@
 //! Tests that requests continue each other's drafts, and get the same results as from an empty draft.
-#![allow(clippy::unwrap_used)]
-
 use std::cell::Cell;
 
 use rand_chacha::ChaCha20Rng;

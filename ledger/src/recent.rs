@@ -309,7 +309,6 @@ pub struct Located {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::execution::Proposal;

@@ -234,7 +234,6 @@ fn checksum(key: &[u8], value: &[u8]) -> [u8; CHECKSUM_BYTES] {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod failure_tests {
     use std::sync::{Arc, Mutex};
 

@@ -93,8 +93,6 @@ pub fn verify<R: CryptoRng>(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use rand_core::SeedableRng;
     use synod_types::Genesis;
 

@@ -94,7 +94,6 @@ impl<T: Copy + Send + Sync + 'static> Polled<T> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use crossbeam_channel::bounded;
     use synod_test_features::async_wait::until;

@@ -187,7 +187,6 @@ fn home_catalogue(data_directory: &Path) -> Option<PathBuf> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -267,6 +267,8 @@ fn take_lock(folder: &Path) -> Result<FileLock, HomeError> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn folder_with_genesis() -> tempfile::TempDir {
@@ -309,7 +311,7 @@ mod tests {
         let folder = folder_with_genesis();
         let first = Home::open(folder.path()).expect("free");
         assert!(is_locked(folder.path()));
-        assert!(matches!(Home::open(folder.path()), Err(HomeError::Locked(_))));
+        assert_matches!(Home::open(folder.path()), Err(HomeError::Locked(_)));
         drop(first);
         assert!(!is_locked(folder.path()));
         assert!(Home::open(folder.path()).is_ok());
@@ -325,6 +327,6 @@ mod tests {
         assert_eq!(read_genesis(folder.path()).expect("the same").hash(), genesis.hash());
         std::fs::write(&path, r#"{"config": {"chainId": 15}, "difficulty": "1", "alloc": {}}"#)
             .expect("written");
-        assert!(matches!(read_genesis(folder.path()), Err(HomeError::Ethereum(_))));
+        assert_matches!(read_genesis(folder.path()), Err(HomeError::Ethereum(_)));
     }
 }

@@ -331,8 +331,9 @@ fn read(path: &Path) -> Result<Option<Stored>, IdentityError> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use synod_files::keyfile::Freshness;
 
     use super::*;
@@ -354,25 +355,25 @@ mod tests {
         assert_eq!(open(folder.path(), true, &[2; 32], None).unwrap().public(), first);
         assert!(!needs_password(folder.path()).unwrap());
         write(folder.path(), "zz");
-        assert!(matches!(open(folder.path(), true, &[2; 32], None), Err(IdentityError::Form(_))));
+        assert_matches!(open(folder.path(), true, &[2; 32], None), Err(IdentityError::Form(_)));
     }
 
     #[test]
     fn an_encrypted_node_key_opens_only_with_its_password() {
         let folder = tempfile::tempdir().unwrap();
         let open = |password: Option<&Password>| open(folder.path(), false, &[9; 32], password);
-        assert!(matches!(open(None), Err(IdentityError::Missing(_))), "a missing key is not replaced");
+        assert_matches!(open(None), Err(IdentityError::Missing(_)), "a missing key is not replaced");
         write(folder.path(), &alloy_primitives::hex::encode([7; 32]));
-        assert!(matches!(open(None), Err(IdentityError::Plain(_))));
+        assert_matches!(open(None), Err(IdentityError::Plain(_)));
 
         let fresh = Freshness { salt: [1; 16], nonce: [2; 24] };
         let sealed = KeyFile::seal(&[7; 32], b"correct horse", &fresh).unwrap();
         write(folder.path(), &sealed.to_json());
         assert!(needs_password(folder.path()).unwrap());
         assert!(check(folder.path(), false).is_ok());
-        assert!(matches!(open(None), Err(IdentityError::PasswordNeeded(_))));
+        assert_matches!(open(None), Err(IdentityError::PasswordNeeded(_)));
         let wrong = open(Some(&password("wrong")));
-        assert!(matches!(wrong, Err(IdentityError::Sealed { source: KeyFileError::Password, .. })));
+        assert_matches!(wrong, Err(IdentityError::Sealed { source: KeyFileError::Password, .. }));
         let key = open(Some(&password("correct horse"))).unwrap();
         assert_eq!(key.public(), SecretKey::from_seed(&[7; 32]).public());
     }
@@ -407,7 +408,7 @@ mod tests {
         open(folder.path(), true, &[1; 32], None).unwrap();
         let path = folder.path().join(NODE_KEY_FILE);
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o644)).unwrap();
-        assert!(matches!(open(folder.path(), true, &[1; 32], None), Err(IdentityError::Mode(_))));
+        assert_matches!(open(folder.path(), true, &[1; 32], None), Err(IdentityError::Mode(_)));
     }
 
     #[test]

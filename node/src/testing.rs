@@ -1,7 +1,5 @@
 //! Builds blocks for this crate's tests.
 
-#![allow(clippy::unwrap_used)]
-
 use synod_ledger::execution::genesis_block;
 use synod_types::{Block, BlockHash, Height};
 

@@ -392,8 +392,9 @@ impl Service for Shared {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use prometheus_client::metrics::counter::Counter;
     use std::sync::atomic::{AtomicBool, Ordering};
@@ -460,9 +461,9 @@ mod tests {
             held.push(TcpStream::connect(address).await.unwrap());
         }
         assert!(fetch(address, "/health").await.starts_with("HTTP/1.1 200"));
-        assert!(matches!(held[0].read(&mut [0; 1]).await, Ok(0) | Err(_)), "the longest idle one is closed");
+        assert_matches!(held[0].read(&mut [0; 1]).await, Ok(0) | Err(_), "the longest idle one is closed");
         server.stop().await;
-        assert!(matches!(held[CONNECTIONS - 1].read(&mut [0; 1]).await, Ok(0) | Err(_)));
+        assert_matches!(held[CONNECTIONS - 1].read(&mut [0; 1]).await, Ok(0) | Err(_));
     }
 
     #[tokio::test]

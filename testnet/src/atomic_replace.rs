@@ -183,6 +183,8 @@ fn rename(from: &Path, to: &Path) -> Result<(), TestnetError> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     const PATHS: [&str; 5] =
@@ -280,7 +282,7 @@ mod tests {
         let root = home.path().join("testnet");
         for path in ["../victim", "/victim"] {
             write(&root.join(LIST), &format!("[{{\"path\": \"{path}\", \"existed\": false}}]"));
-            assert!(matches!(Exchange::of(&root).roll_back(), Err(TestnetError::Damaged { .. })), "{path}");
+            assert_matches!(Exchange::of(&root).roll_back(), Err(TestnetError::Damaged { .. }), "{path}");
         }
     }
 }

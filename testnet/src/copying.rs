@@ -185,6 +185,8 @@ pub(crate) fn ensure_space_for_restore(snapshot: &Path) -> Result<(), TestnetErr
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -227,7 +229,7 @@ mod tests {
         let node = folder.path().join("node0");
         fs::create_dir(&node).expect("made");
         let to = folder.path().join("saved");
-        assert!(matches!(copy(&node, &to, Zeros::Skip, &|| true), Err(TestnetError::Interrupted)));
+        assert_matches!(copy(&node, &to, Zeros::Skip, &|| true), Err(TestnetError::Interrupted));
         assert!(!to.exists());
         // A link to its own folder has no end.
         std::os::unix::fs::symlink(&node, node.join("again")).expect("made");

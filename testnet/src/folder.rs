@@ -510,6 +510,8 @@ pub(crate) fn remove(path: &Path) -> Result<(), TestnetError> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn options() -> Options {
@@ -530,7 +532,7 @@ mod tests {
     fn a_missing_or_corrupt_endpoints_file_is_rebuilt() {
         let root = tempfile::tempdir().expect("a folder");
         let folder = Folder::lock(root.path()).expect("free");
-        assert!(matches!(folder.endpoints(), Err(TestnetError::NoNetwork(_))));
+        assert_matches!(folder.endpoints(), Err(TestnetError::NoNetwork(_)));
         let options = options();
         let plan = Plan::new(&options).expect("free ports");
         let written = folder.write(&plan, &options).expect("written");
@@ -586,7 +588,7 @@ mod tests {
         std::fs::remove_file(root.path().join("network.json")).expect("there");
         let blocks = root.path().join("node1/blocks");
         std::fs::create_dir(&blocks).expect("made");
-        assert!(matches!(folder.clear_leftovers(), Err(TestnetError::Damaged { .. })));
+        assert_matches!(folder.clear_leftovers(), Err(TestnetError::Damaged { .. }));
         assert!(blocks.exists());
         std::fs::write(root.path().join(DELETED_FILE), "").expect("written");
         folder.clear_leftovers().expect("its deletion goes on");
@@ -597,7 +599,7 @@ mod tests {
         std::fs::remove_file(root.path().join("network.json")).expect("there");
         let snapshot = root.path().join("snapshots/deployed");
         std::fs::create_dir_all(&snapshot).expect("made");
-        assert!(matches!(folder.clear_leftovers(), Err(TestnetError::Damaged { .. })));
+        assert_matches!(folder.clear_leftovers(), Err(TestnetError::Damaged { .. }));
         std::fs::remove_dir(&snapshot).expect("kept");
         folder.clear_leftovers().expect("no node ever ran");
         assert!(!root.path().join("node0").exists());

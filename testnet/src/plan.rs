@@ -488,6 +488,8 @@ pub fn peer_address(address: SocketAddr, peer: &str) -> String {
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -598,10 +600,10 @@ pub(crate) mod tests {
     #[test]
     fn node_counts_out_of_range_are_rejected() {
         for nodes in [0, 17] {
-            assert!(matches!(
+            assert_matches!(
                 Plan::new(&Options { nodes, ..options() }),
                 Err(TestnetError::NodeCount { most: 16, .. })
-            ));
+            );
         }
     }
 }

@@ -428,7 +428,6 @@ fn keep_current_tokens(current: &Path, restored: &Path) -> Result<(), TestnetErr
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

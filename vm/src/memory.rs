@@ -193,7 +193,6 @@ pub(crate) fn saturating_usize(value: &U256) -> usize {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     /// EVM-1: only growth is charged, in whole words, and only once.

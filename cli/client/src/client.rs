@@ -322,7 +322,6 @@ pub fn connect(nodes: &[Endpoint], trust: Trust) -> Result<(Node, StatusView), F
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use std::io::{BufRead, BufReader};
     use std::net::TcpListener;

@@ -210,7 +210,6 @@ fn parse_token_line(line: &str) -> Option<TokenLine> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

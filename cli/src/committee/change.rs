@@ -299,7 +299,6 @@ fn local_validator_directories(context: &Context) -> Outcome<Vec<PathBuf>> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -366,7 +366,6 @@ impl NextCommittee<'_> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use synod_api::types::CaughtView;
     use synod_types::{Epoch, SecretKey};

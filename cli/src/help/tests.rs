@@ -1,7 +1,5 @@
 //! Checks the help of every command at 80 columns, and the other names of flags.
 
-#![allow(clippy::unwrap_used)]
-
 use clap::{Command, CommandFactory};
 
 use super::{NO_BREAK, apply_layout, examples, groups, short};

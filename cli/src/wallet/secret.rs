@@ -239,8 +239,9 @@ pub(crate) fn keystore_failure(error: &KeystoreError) -> Failure {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn missing(text: &str) -> Option<String> {
@@ -274,7 +275,7 @@ mod tests {
             format!("warning: anybody who sees the seed can spend all the money\n{}\n", "a1".repeat(32));
         let read = parse_secret(&shown, Choice { kind: None, index: 0 });
         let native = key_of(&[0xA1; 32], Kind::Native).unwrap().address();
-        assert!(matches!(read, Ok(Secret::Either(key, Some(_))) if key.address() == native));
+        assert_matches!(read, Ok(Secret::Either(key, Some(_))) if key.address() == native);
     }
 
     /// A secret arrives in parts when it is typed line by line or pasted over a slow connection.

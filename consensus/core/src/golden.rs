@@ -3,8 +3,6 @@
 //!
 //! `golden.txt` holds the encoded samples. A changed line means that compatibility is broken. Add new
 //! variants at the end of their enum, because the encoding uses the variant index.
-#![allow(clippy::unwrap_used)]
-
 use alloy_primitives::{Address, B256, Bloom, U256, hex};
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -1,6 +1,4 @@
 //! Tests the replica's rules with a minimal protocol, which journals a number and votes for it.
-#![allow(clippy::unwrap_used)]
-
 use super::*;
 use crate::journal::Journal;
 use crate::protocol::{Peer, Verified};

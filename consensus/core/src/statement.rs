@@ -110,7 +110,6 @@ fn describe_view_statement<P: Phase, C: Carried + DeserializeOwned>(
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::bpcon::evidence::{of_forgotten, of_new_views, of_votes};

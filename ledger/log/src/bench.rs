@@ -160,7 +160,6 @@ impl Percentiles {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::disk::SimDisk;

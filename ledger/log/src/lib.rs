@@ -30,7 +30,6 @@ mod error;
 mod frame_index;
 mod frames;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod hostile_tests;
 pub mod journal;
 mod layout;

@@ -92,7 +92,6 @@ impl<D: Disk> ReadOnlyLog<D> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use std::os::unix::fs::FileExt;
     use std::path::Path;

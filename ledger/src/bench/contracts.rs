@@ -278,8 +278,6 @@ impl BenchAccounts {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use synod_vm::bench::{token_data, transfer_data};
 

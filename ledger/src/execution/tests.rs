@@ -1,5 +1,5 @@
 //! Tests block execution with fixed cases. The reference ledger in `tests/oracle` checks random blocks.
-#![allow(clippy::unwrap_used)]
+use std::assert_matches;
 
 use alloy_primitives::U512;
 use synod_types::amount::{GWEI, SYN};
@@ -147,17 +147,17 @@ fn cry_6_a_cost_that_overflows_256_bits_is_unaffordable() {
     let needed = U512::from(U256::MAX) + U512::from(21_000 * 10 * GWEI);
     assert_eq!(unaffordable, LeftOut::Unaffordable { needed, balance: U256::from(1_000 * SYN) });
     let just_too_much = U256::from(1_000 * SYN - 21_000 * 10 * GWEI + 1);
-    assert!(matches!(
+    assert_matches!(
         left_out_reason(|transaction| transaction.value = just_too_much),
         LeftOut::Unaffordable { .. }
-    ));
+    );
     assert_eq!(
         execute_transfer(|transaction| transaction.value = just_too_much - U256::ONE).included.len(),
         1
     );
     let unaffordable =
         left_out_reason(|transaction| (transaction.max_fee, transaction.max_tip) = (u128::MAX, 0));
-    assert!(matches!(unaffordable, LeftOut::Unaffordable { .. }));
+    assert_matches!(unaffordable, LeftOut::Unaffordable { .. });
 }
 
 #[test]

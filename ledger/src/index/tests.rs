@@ -1,8 +1,6 @@
 //! Tests that a ledger with a tiny cache on a faulty simulated disk returns the same results as a ledger that
 //! keeps everything in memory.
 
-#![allow(clippy::unwrap_used)]
-
 mod cached_reads;
 mod closing;
 mod faults;
@@ -10,6 +8,8 @@ mod hostile;
 mod receipts;
 mod story;
 mod used_nonces;
+
+use std::assert_matches;
 
 use synod_log::disk::{Disk, SimDisk};
 use synod_types::{Height, U256, UnixMillis};
@@ -251,7 +251,7 @@ fn pruned_heights_are_reported_as_pruned_and_cannot_be_rewound_to() {
         machine = Machine::start(&disk).unwrap();
     }
     for height in [10, 35] {
-        assert!(matches!(machine.ledger.rewind(&story.blocks[height].hash()), Err(RewindError::BelowKept)));
+        assert_matches!(machine.ledger.rewind(&story.blocks[height].hash()), Err(RewindError::BelowKept));
     }
     machine.compare(&story);
 }

@@ -1,8 +1,6 @@
 //! Races prefetches against blocks, checkpoints, evictions, rewinds and pack cleaning. The oracle is a ledger
 //! that has its whole state in memory.
 
-#![allow(clippy::unwrap_used)]
-
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use synod_log::disk::{Choices, SimDisk};

@@ -28,14 +28,12 @@
 mod chunk;
 mod folder;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod hostile_tests;
 mod intake;
 mod make;
 mod manifest;
 mod start;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 
 pub use chunk::CHUNK_LIMIT;

@@ -1,6 +1,7 @@
 //! Tests creating and verifying snapshots, starting from them, and recovering from interrupted or damaged
 //! snapshots.
 
+use std::assert_matches;
 use std::sync::Arc;
 
 use synod_log::blocks::{BlockLog, OpenedBlocks, Tip};
@@ -156,7 +157,7 @@ fn a14_a_snapshot_plus_later_blocks_gives_the_same_state_as_the_whole_chain() {
         let from = LogPlace { height: Height(from), index: 0 };
         reader.logs(&LogFilter::default(), from, Height(340), 10)
     };
-    assert!(matches!(logs(280), Err(LogsError::Pruned(Height(281)))));
+    assert_matches!(logs(280), Err(LogsError::Pruned(Height(281))));
     assert_eq!(logs(281).unwrap().logs, []);
 }
 
@@ -187,7 +188,7 @@ fn sto_4_an_index_above_a_snapshot_is_used_and_rebuilt_from_there() {
     }
     chain.close();
     let (mut chain, report) = Ledger::open(genesis(), log.clone(), options()).unwrap();
-    assert!(matches!(report.index, IndexFound::Used { height } if height > Height(280)), "{report:?}");
+    assert_matches!(report.index, IndexFound::Used { height } if height > Height(280), "{report:?}");
     assert!(report.replayed_from > Height(280));
     // Contracts still read hashes from before the snapshot.
     for block in &story.blocks[320..] {
@@ -202,7 +203,7 @@ fn sto_4_an_index_above_a_snapshot_is_used_and_rebuilt_from_there() {
     chain.close();
     std::fs::write(index.join("accounts/db"), b"nonsense").unwrap();
     let (chain, report) = Ledger::open(genesis(), log, options()).unwrap();
-    assert!(matches!(report.index, IndexFound::Rebuilt { .. }), "{report:?}");
+    assert_matches!(report.index, IndexFound::Rebuilt { .. }, "{report:?}");
     assert_eq!((report.replayed_from, report.height), (Height(280), Height(340)));
     assert_eq!(chain.view().entries(), story.chain.view().entries());
 }
@@ -242,7 +243,7 @@ fn creating_a_snapshot_fails_if_the_headers_or_state_do_not_match_the_block() {
     let block = story.chain.reader().recent_block_at(Height(12)).unwrap();
     let snapshots = open_snapshots(&SimDisk::new(0));
     let made = make(&snapshots, &genesis(), &block, story.headers_up_to(11), PROOF);
-    assert!(matches!(made, Err(MakeError::Headers)));
+    assert_matches!(made, Err(MakeError::Headers));
     let later = story.chain.reader().recent_block_at(Height(11)).unwrap();
     let wrong = crate::Executed {
         payments: Vec::new(),
@@ -256,7 +257,7 @@ fn creating_a_snapshot_fails_if_the_headers_or_state_do_not_match_the_block() {
         transaction_count: 0,
     };
     let made = make(&snapshots, &genesis(), &wrong, story.headers_up_to(12), PROOF);
-    assert!(matches!(made, Err(MakeError::Root(Height(12)))));
+    assert_matches!(made, Err(MakeError::Root(Height(12))));
     assert_eq!(snapshots.newest(), None);
 }
 
@@ -577,7 +578,7 @@ fn a_damaged_snapshot_is_detected_at_startup() {
     assert_eq!(open_snapshots(&node.snapshots()).newest(), None);
     let lost = Options { base: None, ..Options::new([3; 32]) };
     let begun = Ledger::open(genesis(), MemoryHistory::above(story.tip(24)), lost);
-    assert!(matches!(begun.map(drop), Err(OpenError::NoBase(Height(24)))));
+    assert_matches!(begun.map(drop), Err(OpenError::NoBase(Height(24))));
 }
 
 #[test]
@@ -598,8 +599,8 @@ fn cleanup_keeps_the_two_newest_snapshots_and_the_one_at_the_logs_base() {
     assert_eq!((heights(&snapshots), heights(&open_snapshots(&disk))), (vec![12, 16], vec![12, 16]));
     assert!(disk.list().unwrap().iter().all(|name| name.starts_with("12.") || name.starts_with("16.")));
     let gone = snapshots.chunk(Height(4), 0);
-    assert!(matches!(gone, Err(SnapshotError::None(Height(4)))), "no longer that one");
-    assert!(matches!(snapshots.chunk(Height(16), 9_999), Err(SnapshotError::Chunk { .. })));
+    assert_matches!(gone, Err(SnapshotError::None(Height(4))), "no longer that one");
+    assert_matches!(snapshots.chunk(Height(16), 9_999), Err(SnapshotError::Chunk { .. }));
 }
 
 #[test]

@@ -1,6 +1,4 @@
 //! Tests that a view of the state is unaffected by any later change.
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

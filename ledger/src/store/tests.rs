@@ -1,5 +1,5 @@
 //! Tests the sled store in a real directory (STO-3, STO-7, STO-8).
-#![allow(clippy::unwrap_used)]
+use std::assert_matches;
 
 use super::*;
 
@@ -35,7 +35,7 @@ fn sto_3_a_value_above_the_limit_is_rejected_and_fails_the_store() {
     let pages = SledPages::open(&home.path().join("index")).unwrap();
     pages.write(vec![page(1, VALUE_LIMIT)]).unwrap();
     let refused = pages.write(vec![page(2, 10), page(3, VALUE_LIMIT + 1)]);
-    assert!(matches!(refused, Err(StoreError::Failed(_))), "{refused:?}");
+    assert_matches!(refused, Err(StoreError::Failed(_)));
     assert_eq!(pages.page(&1_u64.to_be_bytes()), Err(refused.unwrap_err()));
 }
 

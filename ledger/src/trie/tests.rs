@@ -1,7 +1,5 @@
 //! Compares the trie with the reference implementation over random updates, and tests valid and tampered
 //! proofs.
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeMap;
 
 use rand_chacha::ChaCha8Rng;

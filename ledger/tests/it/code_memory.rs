@@ -1,5 +1,7 @@
 //! Tests that the limit on code reloads stops simulations, and never affects a block.
 
+use std::assert_matches;
+
 use synod_ledger::call_at_block::{Bounds, CallError};
 use synod_ledger::call_in_next_block::Next;
 use synod_ledger::execution::Proposal;
@@ -43,7 +45,7 @@ fn a_transaction_that_loads_too_much_code_for_a_simulation_still_succeeds_in_a_b
         ..Transaction::default()
     };
     assert_eq!(reader.call(Height(0), &call(2), &BOUNDS).unwrap().answer.status, Status::Success);
-    assert!(matches!(reader.call(Height(0), &call(4), &BOUNDS), Err(CallError::Stopped)));
+    assert_matches!(reader.call(Height(0), &call(4), &BOUNDS), Err(CallError::Stopped));
     assert!(reader.call(Height(0), &call(2), &BOUNDS).is_ok(), "the next call has its own reloads");
 
     let mut heavy = running(&rules, key(0).public(), 0, None, code_copying_all_contracts(4));
@@ -59,9 +61,9 @@ fn a_transaction_that_loads_too_much_code_for_a_simulation_still_succeeds_in_a_b
     let block = chain.build(proposal, 0).block;
     chain.append(&block, &()).unwrap();
     assert_eq!(chain.head().receipts.iter().filter(|receipt| receipt.succeeded).count(), 2);
-    assert!(matches!(reader.trace(&payment.id(), NoTracer, &BOUNDS), Err(CallError::Stopped)));
-    assert!(matches!(
+    assert_matches!(reader.trace(&payment.id(), NoTracer, &BOUNDS), Err(CallError::Stopped));
+    assert_matches!(
         reader.trace_block(&block, &BOUNDS, || NoTracer, |_, _, _| true),
         Err(CallError::Stopped)
-    ));
+    );
 }

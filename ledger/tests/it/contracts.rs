@@ -1,5 +1,6 @@
 //! Tests contract calls, event searches and restarts on a ledger with an index and a small in-memory window.
 
+use std::assert_matches;
 use std::path::Path;
 
 use synod_ledger::call_at_block::{Bounds, CallError};
@@ -253,14 +254,14 @@ fn rpc_3_read_only_calls_stay_within_their_resource_limits() {
     let impatient = || asked.replace(asked.get() + 1) > 3;
     let hurried = Bounds { is_time_up: &impatient, ..UNHURRIED };
     let stopped = reader.call(head, &query(endless, [0, 0]), &hurried);
-    assert!(matches!(stopped, Err(CallError::Stopped)), "{stopped:?}");
+    assert_matches!(stopped, Err(CallError::Stopped));
     let small = Bounds { memory_bytes: 1_000, ..UNHURRIED };
     let stopped = reader.call(head, &query(greedy, [0, 0]), &small);
-    assert!(matches!(stopped, Err(CallError::Stopped)), "{stopped:?}");
+    assert_matches!(stopped, Err(CallError::Stopped));
     let halted = reader.call(head, &query(greedy, [0, 0]), &UNHURRIED).unwrap().answer;
     assert_eq!(halted.status, Status::Halt(Halt::OutOfGas), "its memory is within the usual bound");
     let pruned = reader.call(Height(head.0 + 1), &query(store, [0, 0]), &UNHURRIED);
-    assert!(matches!(pruned, Err(CallError::NoState(NoState::Future { .. }))));
+    assert_matches!(pruned, Err(CallError::NoState(NoState::Future { .. })));
 
     // The estimated gas is enough for the call, and a 32nd less is not.
     let Estimate::Gas(gas) = reader.estimate(head, &query(store, [5, 6]), &UNHURRIED).unwrap().answer else {
@@ -272,10 +273,10 @@ fn rpc_3_read_only_calls_stay_within_their_resource_limits() {
     let third = call(&chain, environment, [0, 0]);
     let (_, receipts) = append_block(&mut chain, vec![first, second, third]);
     assert_eq!(receipts.iter().map(|receipt| receipt.succeeded).collect::<Vec<_>>(), [false, true, true]);
-    assert!(matches!(
+    assert_matches!(
         reader.estimate(head, &query(revert, [0, 0]), &UNHURRIED).unwrap().answer,
         Estimate::Fails(_)
-    ));
+    );
 
     // A transaction gives the same result when it is executed again after those before it in its block.
     for receipt in &receipts {
@@ -310,9 +311,9 @@ fn rpc_3_read_only_calls_stay_within_their_resource_limits() {
     reader.forget_below(Height(0), Height(3));
     blocks_until(&|| reader.state_base() >= Height(3));
     let pruned = reader.trace(&old, CallTracer::default(), &UNHURRIED);
-    assert!(matches!(pruned, Err(CallError::NoState(NoState::Pruned { .. }))), "{pruned:?}");
+    assert_matches!(pruned, Err(CallError::NoState(NoState::Pruned { .. })));
     let pruned = reader.call(Height(1), &query(store, [0, 0]), &UNHURRIED);
-    assert!(matches!(pruned, Err(CallError::NoState(NoState::Pruned { .. }))));
+    assert_matches!(pruned, Err(CallError::NoState(NoState::Pruned { .. })));
 }
 
 /// A rewind removes code, storage and events, and the other branch has its own.

@@ -1,5 +1,7 @@
 //! Tests committee changes in blocks, and across restarts, rewinds and checkpoints.
 
+use std::assert_matches;
+
 use synod_ledger::execution::committee::CHANGE_GAS;
 use synod_ledger::execution::{Proposal, intrinsic_gas};
 use synod_ledger::state::StateRead;
@@ -198,7 +200,7 @@ fn the_epoch_record_is_restored_from_a_checkpoint() {
         let options = Options { layers: 2, checkpoint_every: 2, index, ..Options::new([1; 32]) };
         Ledger::open(four_member_genesis(), synod_ledger::testing::log_of(&blocks), options).unwrap()
     };
-    assert!(matches!(report.index, synod_ledger::IndexFound::Used { .. }), "{report:?}");
+    assert_matches!(report.index, synod_ledger::IndexFound::Used { .. }, "{report:?}");
     assert_eq!((record(&again), again.head().hash), (next, blocks[20].hash()));
     assert_eq!(again.recount_root(), blocks[20].commitment.state_root);
 }
@@ -238,7 +240,7 @@ fn gen_20_a_replay_rejects_a_block_with_the_right_state_and_other_receipts() {
     };
     let folder = tempfile::tempdir().unwrap();
     for index in [None, Some(folder.path().join("index"))] {
-        assert!(matches!(open(index), Err(OpenError::ReceiptsDiffer(Height(1)))));
+        assert_matches!(open(index), Err(OpenError::ReceiptsDiffer(Height(1))));
     }
     assert!(synod_types::mutant::with("gen-20-any-receipts", || open(None)).is_ok());
 }

@@ -1,6 +1,7 @@
 //! Tests that the ledger starts with the same contents whatever the index directory holds, and reports what
 //! it found (STO-4).
 
+use std::assert_matches;
 use std::path::{Path, PathBuf};
 
 use synod_ledger::testing::{account, extend, genesis, log_of};
@@ -208,7 +209,7 @@ fn a_directory_without_a_valid_index_is_rebuilt() {
     std::fs::write(index.join("accounts/conf"), b"not sled's").unwrap();
     std::fs::write(index.join("accounts/db"), [7; 5000]).unwrap();
     let (mut chain, report) = start(MemoryHistory::default(), &index);
-    assert!(matches!(report.index, IndexFound::Rebuilt { .. }), "{report:?}");
+    assert_matches!(report.index, IndexFound::Rebuilt { .. }, "{report:?}");
     let blocks = extend(&mut chain, 12, 0);
     check(&chain, &blocks);
 }
@@ -248,7 +249,7 @@ fn pow_14_a_rewind_below_the_checkpoint_rolls_the_index_back() {
     check(&chain, &branch);
     chain.close();
     let (chain, report) = start(log_of(&branch), &index);
-    assert!(matches!(report.index, IndexFound::Used { .. }), "{report:?}");
+    assert_matches!(report.index, IndexFound::Used { .. }, "{report:?}");
     check(&chain, &branch);
 }
 
@@ -269,7 +270,7 @@ fn pow_9_a_rewind_to_the_checkpoint_replays_from_it_and_keeps_the_index() {
     check(&chain, &branch);
     chain.close();
     let (chain, report) = start(log_of(&branch), &index);
-    assert!(matches!(report.index, IndexFound::Used { .. }), "{report:?}");
+    assert_matches!(report.index, IndexFound::Used { .. }, "{report:?}");
     check(&chain, &branch);
 }
 
@@ -286,7 +287,7 @@ fn sto_5_an_index_that_failed_is_rebuilt_at_the_next_start() {
     check(&chain, &blocks);
     chain.close();
     let (_, report) = start(log_of(&blocks), &index);
-    assert!(matches!(report.index, IndexFound::Used { .. }), "{report:?}");
+    assert_matches!(report.index, IndexFound::Used { .. }, "{report:?}");
 }
 
 /// Rewinds three blocks, within the window, and continues on another branch.

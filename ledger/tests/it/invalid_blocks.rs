@@ -1,5 +1,7 @@
 //! Tests that invalid blocks are rejected with the right reason, and leave the ledger unchanged.
 
+use std::assert_matches;
+
 use synod_ledger::execution::{LeftOut, Proposal, Rules};
 use synod_ledger::testing::{account, genesis, key, signed, transfer, unsigned};
 use synod_ledger::{AppendError, Ledger, MemoryHistory, Options, Refused};
@@ -87,13 +89,13 @@ fn a2_a_bad_signature_or_an_unchargeable_transaction_makes_a_block_invalid() {
     let Transaction::Native(native) = &mut bad.transactions[0] else { unreachable!() };
     native.signature.0[0] ^= 1;
     let reason = assert_block_rejected(&mut chain, &resealed(bad), &good);
-    assert!(matches!(reason, Refused::Transaction { index: 0, .. }), "{reason}");
+    assert_matches!(reason, Refused::Transaction { index: 0, .. });
 
     let mut twice = good.clone();
     twice.transactions.push(twice.transactions[0].clone());
     let reason = assert_block_rejected(&mut chain, &resealed(twice), &good);
     let replayed = LeftOut::NonceTooLow { expected: 1, found: 0 };
-    assert!(matches!(reason, Refused::LeftOut { reason, .. } if *reason == replayed));
+    assert_matches!(reason, Refused::LeftOut { reason, .. } if *reason == replayed);
 
     let creation =
         synod_types::NativeTransaction { to: None, ..unsigned(&rules, key(1).public(), 1, account(2), 0) };
@@ -101,7 +103,7 @@ fn a2_a_bad_signature_or_an_unchargeable_transaction_makes_a_block_invalid() {
     creating.transactions.push(signed(&rules, &key(1), creation).into_transaction());
     let reason = assert_block_rejected(&mut chain, &resealed(creating), &good);
     let too_low = LeftOut::GasTooLow { needed: Gas(53_000), limit: Gas(21_000) };
-    assert!(matches!(reason, Refused::LeftOut { reason, .. } if *reason == too_low));
+    assert_matches!(reason, Refused::LeftOut { reason, .. } if *reason == too_low);
 }
 
 #[test]
@@ -125,12 +127,12 @@ fn a_block_with_any_wrong_derived_field_is_rejected() {
         let mut bad = good.clone();
         spoil(&mut bad);
         let reason = assert_block_rejected(&mut chain, &resealed(bad), &good);
-        assert!(matches!(reason, Refused::Difference(difference) if difference.0 == field), "{field}");
+        assert_matches!(reason, Refused::Difference(difference) if difference.0 == field, "{field}");
     }
     // Another fee recipient changes the state root.
     let mut bad = good.clone();
     bad.commitment.fee_recipient = account(5);
-    assert!(matches!(assert_block_rejected(&mut chain, &resealed(bad), &good), Refused::Difference(_)));
+    assert_matches!(assert_block_rejected(&mut chain, &resealed(bad), &good), Refused::Difference(_));
     // The ledger does not check the fields that a miner varies.
     let mut mined = good;
     mined.header.bits = 9;
@@ -145,7 +147,7 @@ fn a_block_whose_parent_is_not_the_head_is_rejected() {
     let good = build(&mut chain, Vec::new());
     let mut bad = good.clone();
     bad.header.parent = good.hash();
-    assert!(matches!(assert_block_rejected(&mut chain, &bad, &good), Refused::NotOnHead { .. }));
+    assert_matches!(assert_block_rejected(&mut chain, &bad, &good), Refused::NotOnHead { .. });
     chain.append(&good, &()).unwrap();
     let Err(AppendError::Refused(Refused::NotOnHead { .. })) = chain.append(&good, &()) else {
         panic!("once is enough");

@@ -1,6 +1,8 @@
 //! Tests the ledger on the real block log. Committed blocks and reorganisations must survive a restart, while
 //! uncommitted blocks may be lost (STO-1, A14).
 
+use std::assert_matches;
+
 use synod_ledger::execution::Proposal;
 use synod_ledger::testing::{account, genesis, key, transfer};
 use synod_ledger::{BlockHistory, Ledger, LoggedHistory, Options};
@@ -124,5 +126,5 @@ fn another_networks_log_is_refused() {
     let mut other = genesis();
     other.chain_id += 1;
     let refused = Ledger::open(other, log, Options::new([1; 32])).err().unwrap();
-    assert!(matches!(refused, synod_ledger::OpenError::OtherNetwork));
+    assert_matches!(refused, synod_ledger::OpenError::OtherNetwork);
 }

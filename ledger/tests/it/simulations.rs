@@ -1,6 +1,8 @@
 //! Tests the simulation of a transaction in the next block. It must see that block's number and time, and run
 //! after the sender's pending transactions.
 
+use std::assert_matches;
+
 use synod_ledger::call_at_block::{Bounds, CallError};
 use synod_ledger::call_in_next_block::Next;
 use synod_ledger::overrides::{AccountOverride, BlockOverride, CallQuery, Overrides};
@@ -86,7 +88,7 @@ fn the_senders_executable_pending_transactions_run_before_the_simulated_call() {
     let created = reader.call_next(&next, &query(None, deploying(&COUNTER)), &UNHURRIED).unwrap();
     assert_eq!(created.answer.created, Some(create_address(&account(11), 3)));
     let estimate = reader.estimate_next(&next, &query(Some(counter), []), &UNHURRIED).unwrap().answer;
-    assert!(matches!(estimate, Estimate::Gas(gas) if gas < 50_000), "{estimate:?}");
+    assert_matches!(estimate, Estimate::Gas(gas) if gas < 50_000);
 }
 
 #[test]
@@ -105,11 +107,11 @@ fn rpc_3_pending_transactions_and_the_simulated_call_share_one_gas_and_time_limi
     let small = reader.call_next(&next, &query(None, CLOCK), &UNHURRIED).unwrap().answer;
     assert_eq!(small.status, Status::Success, "two million are left, and enough");
     let large = reader.call_next(&next, &query(None, ENDLESS), &UNHURRIED);
-    assert!(matches!(large, Err(CallError::Crowded)), "{large:?}");
+    assert_matches!(large, Err(CallError::Crowded));
     // PUSH0 PUSH0 REVERT: a contract's own refusal is not blamed on the waiting transactions.
     let reverts = query(None, [0x5f, 0x5f, 0xfd]);
     assert_ne!(reader.call_next(&next, &reverts, &UNHURRIED).unwrap().answer.status, Status::Success);
-    assert!(matches!(reader.estimate_next(&next, &reverts, &UNHURRIED).unwrap().answer, Estimate::Fails(_)));
+    assert_matches!(reader.estimate_next(&next, &reverts, &UNHURRIED).unwrap().answer, Estimate::Fails(_));
     let next = Next {
         block: Vec::new(),
         now,
@@ -117,9 +119,9 @@ fn rpc_3_pending_transactions_and_the_simulated_call_share_one_gas_and_time_limi
         as_latest: false,
     };
     let none = reader.estimate_next(&next, &query(None, CLOCK), &UNHURRIED);
-    assert!(matches!(none, Err(CallError::Crowded)), "{none:?}");
+    assert_matches!(none, Err(CallError::Crowded));
     let late = Bounds { is_time_up: &|| true, ..UNHURRIED };
-    assert!(matches!(reader.call_next(&next, &query(None, CLOCK), &late), Err(CallError::Stopped)));
+    assert_matches!(reader.call_next(&next, &query(None, CLOCK), &late), Err(CallError::Stopped));
 }
 
 /// Overrides give a call other code, storage, money and another block than the chain has. The chain does not change.
@@ -147,8 +149,8 @@ fn state_overrides_affect_the_simulation_but_not_the_chain() {
         let at_the_tip = reader.call(head.height(), asked, &UNHURRIED).unwrap().answer;
         let now = reader.call_next(&next, asked, &UNHURRIED).unwrap().answer;
         assert_eq!((words(&at_the_tip.output), words(&now.output)), (expected.clone(), expected));
-        assert!(matches!(reader.estimate_next(&next, asked, &UNHURRIED).unwrap().answer, Estimate::Gas(_)));
-        assert!(matches!(reader.call_next(&next, &paying, &UNHURRIED), Err(CallError::Refused(_))));
+        assert_matches!(reader.estimate_next(&next, asked, &UNHURRIED).unwrap().answer, Estimate::Gas(_));
+        assert_matches!(reader.call_next(&next, &paying, &UNHURRIED), Err(CallError::Refused(_)));
     }
     assert_eq!(chain.view().entries(), before);
 }

@@ -1,5 +1,6 @@
 //! Tests that read-only requests reuse VMs, and that no request affects the result of a later request.
 
+use std::assert_matches;
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
@@ -75,7 +76,7 @@ fn a_call_that_succeeds_times_out_or_panics_leaves_nothing_behind() {
         };
         let bounds = Bounds { is_time_up: &is_time_up, ..BOUNDS };
         let outcome = catch_unwind(AssertUnwindSafe(|| call_with_code(&chain, endless.clone(), &bounds)));
-        assert!(matches!((panics, outcome), (true, Err(_)) | (false, Ok(Err(CallError::Stopped)))));
+        assert_matches!((panics, outcome), (true, Err(_)) | (false, Ok(Err(CallError::Stopped))));
         assert_eq!(code_loads(&chain), usize::from(panics), "only a panic discards the VM");
         assert_eq!(observe(), expected);
     }

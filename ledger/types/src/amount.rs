@@ -83,6 +83,8 @@ pub fn format_decimal(amount: impl std::fmt::Display, places: usize) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -108,14 +110,11 @@ mod tests {
         for text in
             ["", ".", "1.", ".5", "1,000", "1e18", "-1", "+1", "0x10", "1 2", "wei", "1.2.3", "1ether"]
         {
-            assert!(matches!(parse_amount(text), Err(AmountError::Form(_))), "{text}");
+            assert_matches!(parse_amount(text), Err(AmountError::Form(_)), "{text}");
         }
-        assert!(matches!(
-            parse_amount("0.0000000000000000001"),
-            Err(AmountError::TooFine { places: 18, .. })
-        ));
-        assert!(matches!(parse_amount("0.5wei"), Err(AmountError::TooFine { places: 0, .. })));
-        assert!(matches!(parse_amount(&"9".repeat(70)), Err(AmountError::TooLarge(_))));
+        assert_matches!(parse_amount("0.0000000000000000001"), Err(AmountError::TooFine { places: 18, .. }));
+        assert_matches!(parse_amount("0.5wei"), Err(AmountError::TooFine { places: 0, .. }));
+        assert_matches!(parse_amount(&"9".repeat(70)), Err(AmountError::TooLarge(_)));
     }
 
     #[test]

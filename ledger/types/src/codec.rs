@@ -319,6 +319,8 @@ pub mod fixed {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use alloy_primitives::{B256, U256};
 
@@ -358,7 +360,7 @@ mod tests {
         let mut bytes = encode(&sample());
         bytes.push(0);
         assert_eq!(decode::<Sample, 1024>(&bytes), Err(DecodeError::Trailing(1)));
-        assert!(matches!(decode::<Sample, 16>(&bytes), Err(DecodeError::TooLong { limit: 16, .. })));
+        assert_matches!(decode::<Sample, 16>(&bytes), Err(DecodeError::TooLong { limit: 16, .. }));
     }
 
     #[test]
@@ -366,7 +368,7 @@ mod tests {
         let mut bytes = encode(&sample());
         let count = bytes.len() - 32 - 8;
         bytes[count..count + 8].fill(0xff);
-        assert!(matches!(decode::<Sample, 1024>(&bytes), Err(DecodeError::Malformed(_))));
+        assert_matches!(decode::<Sample, 1024>(&bytes), Err(DecodeError::Malformed(_)));
     }
 
     #[test]

@@ -504,8 +504,9 @@ impl SignedChange {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     const GENESIS: B256 = B256::repeat_byte(3);
@@ -585,18 +586,18 @@ mod tests {
             change.follow(&record(), Height(1))
         };
         assert!(following(&|_| {}).is_ok());
-        assert!(matches!(
+        assert_matches!(
             following(&|change| change.members.truncate(3)),
             Err(ChangeError::Record(RecordError::Quorum(_)))
-        ));
-        assert!(matches!(
+        );
+        assert_matches!(
             following(&|change| change.members[4].key = key(0).public()),
             Err(ChangeError::Record(RecordError::SameKey { first: 0, second: 4 }))
-        ));
-        assert!(matches!(
+        );
+        assert_matches!(
             following(&|change| change.members[4].name = "m1".to_owned()),
             Err(ChangeError::Record(RecordError::Name(4)))
-        ));
+        );
         for ordering in ["pow", "", "raft"] {
             let refused = following(&|change| change.ordering = ordering.to_owned());
             assert_eq!(refused, Err(ChangeError::Ordering(ordering.to_owned())));

@@ -419,6 +419,8 @@ impl Genesis {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::address::format_address;
 
@@ -635,11 +637,11 @@ mod tests {
         for (spoil, expected) in cases {
             let mut genesis = sample();
             spoil(&mut genesis);
-            assert!(matches!(genesis.check(), Err(GenesisError::Value { field, .. }) if field == expected));
+            assert_matches!(genesis.check(), Err(GenesisError::Value { field, .. }) if field == expected);
         }
-        assert!(matches!(Genesis::from_json("{}"), Err(GenesisError::Json(_))));
+        assert_matches!(Genesis::from_json("{}"), Err(GenesisError::Json(_)));
         let unknown = sample().to_json().replacen("chain_id", "chainid", 1);
-        assert!(matches!(Genesis::from_json(&unknown), Err(GenesisError::Json(_))));
+        assert_matches!(Genesis::from_json(&unknown), Err(GenesisError::Json(_)));
     }
 
     #[test]

@@ -25,7 +25,6 @@ pub fn shell_quote(word: impl Display) -> String {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -357,7 +357,6 @@ fn derive_cipher(password: &[u8], salt: &[u8], cost: Cost) -> Result<XChaCha20Po
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

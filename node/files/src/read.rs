@@ -327,8 +327,9 @@ fn invalid_digit_error(before: &str) -> HexError {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     const TEXT: &str = "{\n  \"name\": \"Zürich\"\n}\n";
@@ -373,7 +374,7 @@ mod tests {
         let refused = read_text(&path, 4).unwrap_err().to_string();
         assert!(refused.contains("list.txt") && refused.contains("4 bytes"), "{refused}");
         // An endless file is rejected too.
-        assert!(matches!(read_bytes(Path::new("/dev/zero"), 1000), Err(FileError::TooLarge { .. })));
+        assert_matches!(read_bytes(Path::new("/dev/zero"), 1000), Err(FileError::TooLarge { .. }));
     }
 
     #[test]

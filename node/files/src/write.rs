@@ -145,7 +145,6 @@ fn reserve_and_persist(draft: NamedTempFile, path: &Path) -> io::Result<File> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -179,7 +179,6 @@ fn read_u32_le(header: &[u8; 80], at: usize) -> u32 {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

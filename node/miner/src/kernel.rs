@@ -128,7 +128,6 @@ impl fmt::Debug for Kernel {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use sha2::{Digest, Sha256};
     use synod_types::U256;

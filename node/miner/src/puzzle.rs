@@ -170,7 +170,6 @@ fn plus_constant(word: u32, i: usize) -> u32 {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use core::ops::ControlFlow;
 

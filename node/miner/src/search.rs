@@ -180,8 +180,9 @@ impl Drop for Miner {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use core::ops::Range;
     use std::sync::mpsc::{Receiver, TryRecvError, sync_channel};
 
@@ -270,7 +271,7 @@ mod tests {
     fn a_miner_at_idle_priority_finds_a_solution() {
         let (miner, reports) = start(1, true);
         miner.search(job(1, U256::MAX >> 4, 0..NONCES));
-        assert!(matches!(reports.recv_timeout(DEADLINE), Ok(Report::Solved(_))));
+        assert_matches!(reports.recv_timeout(DEADLINE), Ok(Report::Solved(_)));
     }
 
     #[test]
@@ -359,9 +360,7 @@ mod tests {
         }
         miner.set_share(Share::FULL);
         miner.search(job(20, U256::MAX, 0..NONCES));
-        assert!(
-            matches!(reports.recv_timeout(DEADLINE).unwrap(), Report::Solved(solution) if solution.job == JobId(20))
-        );
+        assert_matches!(reports.recv_timeout(DEADLINE).unwrap(), Report::Solved(solution) if solution.job == JobId(20));
     }
 
     #[test]
@@ -388,7 +387,7 @@ mod tests {
     fn zero_or_too_many_threads_are_rejected() {
         for threads in [0, MOST_THREADS + 1] {
             let settings = Settings { kernel: Kernel::best(), threads, polite: false, share: Share::FULL };
-            assert!(matches!(Miner::start(settings, |_| ()), Err(MinerError::Threads(n)) if n == threads));
+            assert_matches!(Miner::start(settings, |_| ()), Err(MinerError::Threads(n)) if n == threads);
         }
     }
 }

@@ -73,7 +73,6 @@ impl<C: AsyncWrite + Unpin> AsyncWrite for Backpressure<C> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::tests::socket_pair;

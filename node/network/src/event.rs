@@ -299,7 +299,6 @@ impl EventSender {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -210,8 +210,9 @@ pub(super) fn encode_response(status: Status, bytes: &Bytes) -> Vec<u8> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use libp2p::futures::io::Cursor;
     use synod_test_features::wait::DEADLINE;
@@ -234,7 +235,7 @@ mod tests {
     async fn a_truncated_frame_is_a_stream_error() {
         let mut stream = Cursor::new(b"abc".to_vec());
         let error = read_body(&mut stream, 8 << 20, DEADLINE).await.unwrap_err();
-        assert!(matches!(error, FrameError::Stream(_)), "{error}");
+        assert_matches!(error, FrameError::Stream(_));
     }
 
     #[test]
@@ -244,11 +245,11 @@ mod tests {
         assert_eq!(hello.encode(), bytes);
         assert_eq!(Hello::decode(&bytes).unwrap(), hello);
         for cut in 0..38 {
-            assert!(matches!(Hello::decode(&bytes[..cut]), Err(HelloError::Malformed)), "cut at {cut}");
+            assert_matches!(Hello::decode(&bytes[..cut]), Err(HelloError::Malformed), "cut at {cut}");
         }
         let newer = [&b"SYND\0\x02"[..], b"whatever version two sends"].concat();
-        assert!(matches!(Hello::decode(&newer), Err(HelloError::Version { theirs: 2 })));
+        assert_matches!(Hello::decode(&newer), Err(HelloError::Version { theirs: 2 }));
         let control = [&bytes[..], b"\x1b[2J"].concat();
-        assert!(matches!(Hello::decode(&control), Err(HelloError::Malformed)));
+        assert_matches!(Hello::decode(&control), Err(HelloError::Malformed));
     }
 }

@@ -300,8 +300,9 @@ fn subnet(address: &Multiaddr) -> Option<Subnet> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn per_subnet(per_subnet: usize) -> NetworkLimits {
@@ -330,7 +331,7 @@ mod tests {
         assert!(inbound(&mut gate, 1, "8.8.8.1").is_ok());
         assert!(inbound(&mut gate, 2, "8.8.8.2").is_ok());
         let denied = inbound(&mut gate, 3, "8.8.8.3").unwrap_err();
-        assert!(matches!(denied.downcast::<DenialReason>(), Ok(DenialReason::PerSubnet)));
+        assert_matches!(denied.downcast::<DenialReason>(), Ok(DenialReason::PerSubnet));
         assert!(inbound(&mut gate, 4, "8.8.9.1").is_ok());
         for number in 5..20 {
             assert!(inbound(&mut gate, number, "127.0.0.1").is_ok());
@@ -411,13 +412,13 @@ mod tests {
         let id = ConnectionId::new_unchecked;
         assert!(gate.admit(peer, id(1)).is_ok());
         assert!(gate.admit(peer, id(2)).is_ok());
-        assert!(matches!(gate.admit(peer, id(3)).unwrap_err().downcast(), Ok(DenialReason::PerPeer)));
+        assert_matches!(gate.admit(peer, id(3)).unwrap_err().downcast(), Ok(DenialReason::PerPeer));
         gate.forget(Some(peer), id(1));
         assert!(gate.admit(peer, id(4)).is_ok());
 
         let villain = PeerId::random();
         gate.ban(villain, Instant::now() + Duration::from_secs(60));
-        assert!(matches!(gate.admit(villain, id(5)).unwrap_err().downcast(), Ok(DenialReason::Banned)));
+        assert_matches!(gate.admit(villain, id(5)).unwrap_err().downcast(), Ok(DenialReason::Banned));
     }
 
     #[test]

@@ -1,8 +1,6 @@
 //! Pins the bytes of the messages that this crate defines, because old and new releases must work together. A changed
 //! byte means that compatibility is broken.
 
-#![allow(clippy::unwrap_used)]
-
 use alloy_primitives::{B256, Bytes, hex};
 use synod_types::{Epoch, Height, codec};
 

@@ -168,7 +168,6 @@ fn peer_score_params(genesis: &B256, clocks: Timeouts) -> PeerScoreParams {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

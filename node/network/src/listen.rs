@@ -128,7 +128,6 @@ fn accepts_connections(address: SocketAddr, only_v6: bool) -> bool {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use synod_test_features::async_wait::{until, until_some};
 

@@ -133,7 +133,6 @@ fn permitted_sockets(mut sockets: Vec<SocketAddr>, source: Source) -> Vec<Socket
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -159,8 +159,9 @@ pub(super) fn socket(address: &Multiaddr) -> Option<SocketAddr> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -182,12 +183,12 @@ mod tests {
             assert_eq!(address.to_string().parse::<PeerAddress>().unwrap(), address);
         }
         let bad = |text: &str| text.parse::<PeerAddress>().unwrap_err();
-        assert!(matches!(bad("127.0.0.1:30300"), AddressError::NotAnAddress(_)));
-        assert!(matches!(bad("/ip4/127.0.0.1/tcp/30300"), AddressError::NoName(_)));
-        assert!(matches!(bad(&format!("/ip4/1.2.3.4/udp/1/p2p/{name}")), AddressError::NotAnAddress(_)));
-        assert!(matches!(bad(&format!("/dns4/10.1/tcp/1/p2p/{name}")), AddressError::NotAnAddress(_)));
-        assert!(matches!(bad(&format!("/ip4/1.2.3.4/tcp/1/ws/p2p/{name}")), AddressError::NotAnAddress(_)));
+        assert_matches!(bad("127.0.0.1:30300"), AddressError::NotAnAddress(_));
+        assert_matches!(bad("/ip4/127.0.0.1/tcp/30300"), AddressError::NoName(_));
+        assert_matches!(bad(&format!("/ip4/1.2.3.4/udp/1/p2p/{name}")), AddressError::NotAnAddress(_));
+        assert_matches!(bad(&format!("/dns4/10.1/tcp/1/p2p/{name}")), AddressError::NotAnAddress(_));
+        assert_matches!(bad(&format!("/ip4/1.2.3.4/tcp/1/ws/p2p/{name}")), AddressError::NotAnAddress(_));
         let rsa_like = "/ip4/1.2.3.4/tcp/1/p2p/QmcgpsyWgH8Y8ajJz1Cu72KnS5uo2Aa2LpzU7kinSupNKC";
-        assert!(matches!(bad(rsa_like), AddressError::NotEd25519(_)));
+        assert_matches!(bad(rsa_like), AddressError::NotEd25519(_));
     }
 }

@@ -208,7 +208,6 @@ impl State {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use Class::{Block, Transaction, Vote};

@@ -105,7 +105,6 @@ impl Pacer {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use libp2p::futures::FutureExt;
     use synod_test_features::wait::DEADLINE;

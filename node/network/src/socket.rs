@@ -104,7 +104,6 @@ impl AsyncWrite for WatchedSocket {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::tests::socket_pair;

@@ -368,7 +368,6 @@ impl NetworkBehaviour for Throttle {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::gossip::gossip;

@@ -160,7 +160,6 @@ pub(super) async fn run_unless_contended<T>(
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use std::future::pending;

@@ -1,8 +1,6 @@
 //! Test fixtures shared by several crates: transactions signed by numbered senders, and an in-memory account
 //! table.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeMap;
 
 use synod_types::transaction::Chain;

@@ -306,8 +306,9 @@ fn read_frame(bytes: &[u8]) -> Option<(Transaction, usize)> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::fixture::{GENESIS, Terms, signed};
 
@@ -370,7 +371,7 @@ mod tests {
         log.longest = log.length();
 
         let new = [submitted[2].to_bytes()];
-        assert!(matches!(log.append(&new), Err(JournalError::Full)));
+        assert_matches!(log.append(&new), Err(JournalError::Full));
         let live = &submitted[1..];
         log.record(&new, 2 * new[0].len(), || live.to_vec()).unwrap();
         assert_eq!(open(&path).1.transactions, live);
@@ -402,7 +403,7 @@ mod tests {
         append(&mut open(&path).0, &samples(1)[0]);
         let before = std::fs::read(&path).unwrap();
         let refused = PoolLog::open(&path, B256::ZERO, false);
-        assert!(matches!(refused, Err(JournalError::OtherChain)));
+        assert_matches!(refused, Err(JournalError::OtherChain));
         assert_eq!(std::fs::read(&path).unwrap(), before);
     }
 

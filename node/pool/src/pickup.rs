@@ -144,8 +144,9 @@ impl Pool {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::fixture::{Accounts, NOW, ROOM, Terms, pool, verified};
     use crate::{Insertion, PoolLimits};
@@ -163,7 +164,7 @@ mod tests {
         let insert = |(terms, origin): &(Terms, Origin)| {
             let transaction = verified(terms);
             let inserted = pool.insert(transaction.clone(), *origin, NOW, &Accounts::funded()).unwrap();
-            assert!(matches!(inserted, Insertion::Added { .. }));
+            assert_matches!(inserted, Insertion::Added { .. });
             transaction.id()
         };
         let ids = terms.iter().map(insert).collect();

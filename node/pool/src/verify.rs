@@ -336,7 +336,6 @@ impl Remembered {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use synod_test_features::wait::DEADLINE;
 

@@ -417,7 +417,6 @@ impl CertificateReader {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use std::cell::Cell;
     use std::fs;

@@ -443,6 +443,8 @@ impl ImportTarget {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::bench::growth::prepare_import;
 
@@ -459,7 +461,7 @@ mod tests {
             }
         };
         let error = import_chain(&target, &archives, &break_index).unwrap_err();
-        assert!(matches!(error, ArchiveError::Node(NodeError::Ledger(OpenError::Index(_)))), "{error:?}");
+        assert_matches!(error, ArchiveError::Node(NodeError::Ledger(OpenError::Index(_))));
 
         let repeated = import_chain(&target, &archives, &|_, _, _| {}).unwrap();
         assert_eq!((repeated.newer, repeated.height), (0, Height(BLOCKS)));

@@ -84,8 +84,9 @@ fn binary_search_first(mut low: u32, mut high: u32, holds: impl Fn(u32) -> bool)
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use synod_types::genesis::{Ordering, ProofOfWork};
     use synod_types::{B256, BlockHash};
 
@@ -134,7 +135,7 @@ mod tests {
             assert_eq!(check(skipped, mine(5, 21_006, 1_204)), Ok(()));
             for counted_time in [1_203, 1_205, 21_004] {
                 let result = check(skipped, mine(5, 21_006, counted_time));
-                assert!(matches!(result, Err(HeaderError::WrongBits { .. })), "{skipped} {counted_time}");
+                assert_matches!(result, Err(HeaderError::WrongBits { .. }), "{skipped} {counted_time}");
             }
         }
     }

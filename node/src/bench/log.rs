@@ -274,7 +274,6 @@ pub fn ordered_log(
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use synod_consensus_core::committee::MemberIndex;
     use synod_types::Epoch;

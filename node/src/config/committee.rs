@@ -90,7 +90,6 @@ fn is_zero(span: &Span) -> bool {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use crate::config::Config;
 

@@ -42,6 +42,7 @@ impl Config {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::net::SocketAddr;
 
     use synod_network::PeerName;
@@ -119,7 +120,7 @@ mod tests {
         };
         assert!(peer("/ip4/127.0.0.1").is_ok());
         for place in ["/ip4/192.0.2.1", "/dns4/example.org"] {
-            assert!(matches!(peer(place), Err(AttackRefused::Elsewhere(_))), "{place}");
+            assert_matches!(peer(place), Err(AttackRefused::Elsewhere(_)), "{place}");
         }
     }
 }

@@ -62,7 +62,6 @@ fn with_peers(text: &str, peers: &[String]) -> Result<Option<String>, toml::de::
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -335,7 +335,6 @@ where
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
 
     use serde::{Deserialize, Serialize};

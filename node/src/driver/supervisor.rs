@@ -115,8 +115,9 @@ impl ExitReport {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::driver::stop::Reason;
 
@@ -149,13 +150,13 @@ mod tests {
         let mut supervisor = Supervisor::default();
         supervisor.add_threads([thread("wire", || ())]);
         supervisor.start(stop.clone()).unwrap();
-        assert!(matches!(stop.stopped().await, Reason::Failed(reason) if reason.contains("wire")));
+        assert_matches!(stop.stopped().await, Reason::Failed(reason) if reason.contains("wire"));
 
         let stop = StopHandle::new();
         let mut supervisor = Supervisor::default();
         supervisor.add_task("the RPC server", tokio::spawn(async { panic!("on purpose") }).abort_handle());
         supervisor.start(stop.clone()).unwrap();
-        assert!(matches!(stop.stopped().await, Reason::Failed(reason) if reason.contains("the RPC server")));
+        assert_matches!(stop.stopped().await, Reason::Failed(reason) if reason.contains("the RPC server"));
     }
 
     #[tokio::test]

@@ -77,7 +77,6 @@ fn digest(text: &[u8]) -> B256 {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::super::config::Password;
     use super::*;

@@ -75,7 +75,6 @@ fn reverse_words(bytes: &mut [u8]) {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use sha2::{Digest, Sha256};

@@ -167,7 +167,6 @@ fn read_u32_le(header: &[u8; HEADER_LENGTH], at: usize) -> u32 {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use synod_types::{Address, Height};

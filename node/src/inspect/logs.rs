@@ -141,7 +141,6 @@ impl Damage {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use synod_log::blocks::{BlockLog, Tip};
     use synod_types::{B256, BlockHash};

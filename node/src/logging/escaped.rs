@@ -37,7 +37,6 @@ impl<W: Write> Write for Json<W> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use tracing_subscriber::fmt::Subscriber;
 

@@ -86,7 +86,6 @@ impl Write for RotatingFile {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

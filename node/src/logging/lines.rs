@@ -116,7 +116,6 @@ impl<'a> MakeWriter<'a> for Lines {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use std::sync::Mutex;
 

@@ -249,8 +249,9 @@ fn peer_port(listening: &[SocketAddr], local: Ipv4Addr) -> Option<NonZeroU16> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -265,7 +266,7 @@ mod tests {
     #[test]
     fn the_local_address_distinguishes_a_home_router_from_carrier_grade_nat() {
         assert_eq!(nat_of(Ipv4Addr::new(192, 168, 1, 7)), Some(NatView::BehindRouter));
-        assert!(matches!(nat_of(Ipv4Addr::new(100, 72, 0, 9)), Some(NatView::NoPublicAddress { .. })));
+        assert_matches!(nat_of(Ipv4Addr::new(100, 72, 0, 9)), Some(NatView::NoPublicAddress { .. }));
         assert_eq!(nat_of(Ipv4Addr::new(203, 0, 113, 5)), None);
     }
 }

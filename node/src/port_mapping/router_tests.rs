@@ -1,8 +1,6 @@
 //! Tests port mapping against mock routers. Each router has a loopback address of its own, because the protocols
 //! use fixed ports.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::num::NonZeroU16;

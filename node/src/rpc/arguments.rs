@@ -178,7 +178,6 @@ impl<'de> Deserialize<'de> for IdArgument {
 struct ExactArgument(#[serde(with = "text::exact")] u64);
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

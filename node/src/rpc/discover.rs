@@ -47,7 +47,6 @@ fn describe_parameter(parameter: &Parameter) -> Value {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -91,7 +91,6 @@ fn overflow_bucket_key(client: &Client) -> Client {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -100,7 +100,6 @@ impl OwnedSeat {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use synod_api::types::ErrorCode;
     use synod_test_features::async_wait::until;

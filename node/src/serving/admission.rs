@@ -136,7 +136,6 @@ impl Waiting {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use synod_test_features::wait::DEADLINE;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};

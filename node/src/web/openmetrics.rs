@@ -41,7 +41,6 @@ pub(super) fn strip_sums_of_negative_histograms(page: &str) -> String {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use prometheus_client::encoding::text::encode;
     use prometheus_client::metrics::histogram::Histogram;

@@ -1,7 +1,5 @@
 //! Tests the fault proxy between a client and a server, and its table of active faults.
 
-#![allow(clippy::unwrap_used)]
-
 use std::net::SocketAddr;
 use std::time::Duration;
 

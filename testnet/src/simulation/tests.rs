@@ -1,6 +1,4 @@
 //! Simulates whole nodes for a few seeds; `SYNOD_SIM_REAL_SEEDS` sets how many.
-#![allow(clippy::unwrap_used)]
-
 use synod_sim::{Options, RangeReport, Subject, run_range};
 
 use super::run;

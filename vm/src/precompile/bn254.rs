@@ -107,7 +107,6 @@ fn encode_point(point: G1Projective, output: &mut Vec<u8>) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
     use alloy_primitives::{U256, hex};
 

@@ -63,7 +63,6 @@ fn sum_of_multiples(a: Fr, b: Fr, key: Affine) -> Affine {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
     use alloy_primitives::keccak256;
     use p256::ecdsa::SigningKey;

@@ -211,7 +211,6 @@ fn write_divergence(view: &DivergenceView, formatter: &mut fmt::Formatter<'_>) -
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use synod_consensus_core::committee::{Committee, EpochRecord, FaultModel, Member, Signer};
     use synod_consensus_core::views::View;

@@ -101,6 +101,7 @@ fn uncompared_concern(height: Height, name: &str) -> Concern {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::ops::RangeInclusive;
 
     use synod_types::B256;
@@ -133,7 +134,7 @@ mod tests {
     #[test]
     fn a_lagging_node_is_compared_with_a_pruned_one_only_through_a_node_that_overlaps_both() {
         let apart = || vec![chain("lagging", 1..=6, 1), chain("pruned", 8..=20, 1), chain("new", 0..=0, 1)];
-        assert!(matches!(compare_chains(apart(), true), FinalBlocks::Unknown(_)));
+        assert_matches!(compare_chains(apart(), true), FinalBlocks::Unknown(_));
         let mut linked = apart();
         linked.push(chain("whole", 1..=9, 1));
         assert_eq!(compare_chains(linked, true), FinalBlocks::Agree);

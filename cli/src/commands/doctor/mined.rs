@@ -182,7 +182,6 @@ fn slow_miner_failure(mining: &MiningView, stuck: &str) -> Failure {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use synod_api::types::{BlockSummary, MempoolSummary, ReachView, ReachedFrom, SyncView};

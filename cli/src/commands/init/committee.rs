@@ -145,7 +145,6 @@ fn check_fast_paxos_size(members: usize) -> Result<(), String> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

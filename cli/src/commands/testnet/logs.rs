@@ -189,7 +189,6 @@ impl Tail {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use std::fs::OpenOptions;
     use std::io::Write;

@@ -231,7 +231,6 @@ impl fmt::Display for BalancesFileReport {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -167,7 +167,6 @@ impl<'de> Visitor<'de> for Members<'de> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -1,5 +1,6 @@
 //! Tests nodes that require RPC tokens, and the CLI's access to them through TLS.
 
+use std::assert_matches;
 use std::os::unix::fs::PermissionsExt;
 
 use serde_json::{Value, json};
@@ -78,7 +79,7 @@ fn requests_with_a_wrong_access_token_are_rejected() {
             assert_eq!(node.run(&[line, &["--rpc", &url]].concat()).error_code(1), "unauthorized");
         }
         let socket = WebSocket::open(&Url::parse(&url).unwrap(), request_timeout());
-        assert!(matches!(socket, Err(HttpError::Unauthorized)), "{socket:?}");
+        assert_matches!(socket, Err(HttpError::Unauthorized));
         for path in ["/", "/page/main.js", "/page/settings.json", "/page/names.json", "/tx/1", "/metrics"] {
             let refused = node.get(user, path);
             assert!(refused.starts_with("HTTP/1.1 401") && refused.contains("Basic realm"), "{refused}");
@@ -88,7 +89,7 @@ fn requests_with_a_wrong_access_token_are_rejected() {
             node.get(user, "/health").ends_with("alive\n") && node.get(user, "/ready").ends_with("ready\n")
         );
     }
-    assert!(matches!(node.page_socket(WRONG), Err(HttpError::Unauthorized)));
+    assert_matches!(node.page_socket(WRONG), Err(HttpError::Unauthorized));
     let status = node.run(&["chain", "status", "--rpc", &format!("{right}{}", node.rpc)]).json();
     assert_eq!((&status["tokens"], &status["head"]["height"]), (&json!(true), &json!(0)));
 
@@ -99,7 +100,7 @@ fn requests_with_a_wrong_access_token_are_rejected() {
 
     let mut page = node.page_socket(&node.token).unwrap();
     node.node_token(&["alice", "--withdraw"]);
-    assert!(matches!(page.receive(request_timeout()), Err(HttpError::Broken(_))));
+    assert_matches!(page.receive(request_timeout()), Err(HttpError::Broken(_)));
     assert!(node.get(&right, "/metrics").starts_with("HTTP/1.1 401"));
     assert_eq!(node.files_containing_token(), "");
 }
@@ -114,7 +115,7 @@ fn a_tokens_file_is_enforced_from_its_appearance_until_a_restart_without_it() {
     let file = net.folder(0).join("tokens.txt");
     synod_files::write::replace(&file, tokens.text().as_bytes()).unwrap();
 
-    assert!(matches!(socket.receive(request_timeout()), Err(HttpError::Broken(_))));
+    assert_matches!(socket.receive(request_timeout()), Err(HttpError::Broken(_)));
     assert_eq!(net.error(&["chain", "status"])["code"], "unauthorized");
     assert_eq!(net.json(&["chain", "status", "--rpc", &with_token])["tokens"], true);
     let config = net.folder(0).join("node.toml");

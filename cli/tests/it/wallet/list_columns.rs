@@ -1,5 +1,7 @@
 //! Tests what becomes of a list's names and units, and that `init` reads a table as `wallet pay` does.
 
+use std::assert_matches;
+
 use crate::support::contracts::ONE_NODE;
 use crate::support::net::Net;
 use crate::support::wallet_fixture::person;
@@ -25,7 +27,7 @@ fn a_statement_of_one_token_has_one_row_for_a_payment_with_the_lists_name() {
 
     let statement = ran(net.synod(&["wallet", "history", "dev5", "--csv", "--token", "gold"])).stdout;
     let rows: Vec<_> = statement.lines().filter(|row| row.ends_with(",wage,may")).collect();
-    assert!(matches!(rows[..], [row] if row.contains(",Ann Lee,gold (GLD),")), "{statement}");
+    assert_matches!(rows[..], [row] if row.contains(",Ann Lee,gold (GLD),"), "{statement}");
 }
 
 #[test]

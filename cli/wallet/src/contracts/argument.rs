@@ -233,7 +233,6 @@ fn strip_brackets<'t>(text: &'t str, pairs: [&str; 2]) -> Result<&'t str, String
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use alloy_primitives::{I256, U256};

@@ -265,7 +265,6 @@ fn malformed(path: &str, problem: &str) -> Failure {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use serde_json::json;

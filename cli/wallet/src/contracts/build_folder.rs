@@ -180,7 +180,6 @@ fn too_large(path: &Path, limit: usize, things: &str) -> Failure {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use alloy_json_abi::JsonAbi;
     use serde_json::json;

@@ -203,7 +203,6 @@ fn parse_parameter(text: &str) -> Option<Declared<'_>> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

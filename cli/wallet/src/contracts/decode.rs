@@ -164,7 +164,6 @@ fn length(data: &[u8]) -> Result<usize, DecodeError> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -127,7 +127,6 @@ fn to_param(input: &EventParam) -> Param {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::contracts::show::tests::Alice;

@@ -1,8 +1,6 @@
 //! Tests the CLI's input parsing against `examples.json`. The explorer's tests use the same examples, so that
 //! both parse input alike.
 
-#![allow(clippy::unwrap_used)]
-
 use alloy_dyn_abi::{DynSolValue, Specifier};
 use alloy_json_abi::Param;
 use alloy_primitives::{Address, hex};

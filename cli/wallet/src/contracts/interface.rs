@@ -288,7 +288,6 @@ fn format_placeholders(inputs: &[Param]) -> String {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 pub(super) mod tests {
     use super::*;
     use synod_types::Address;

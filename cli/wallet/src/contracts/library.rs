@@ -227,7 +227,6 @@ fn truncate_to_legacy_length(name: &str) -> &str {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::contracts::compiler::{LinkReference, Links};

@@ -124,8 +124,9 @@ pub fn abbreviate_with_exponent(number: U256) -> Option<String> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -160,14 +161,14 @@ mod tests {
             assert_eq!(unsigned(text, 256), Err(NumberError::Form), "{text}");
         }
         for text in ["1.000", "120.000"] {
-            assert!(matches!(unsigned(text, 256), Err(NumberError::Point(_))), "{text}");
+            assert_matches!(unsigned(text, 256), Err(NumberError::Point(_)), "{text}");
         }
         assert_eq!(unsigned("1.000syn", 256), unsigned("1syn", 256));
         for text in ["1.5", "1.23e1", "0.5wei", "1.0000000001gwei"] {
             assert_eq!(unsigned(text, 256), Err(NumberError::Fraction), "{text}");
         }
         for (text, bits) in [("-1", 256), ("256", 8), ("1e78", 256), ("2e77", 256), ("1e255", 256)] {
-            assert!(matches!(unsigned(text, bits), Err(NumberError::Range(_))), "{text}");
+            assert_matches!(unsigned(text, bits), Err(NumberError::Range(_)), "{text}");
         }
     }
 

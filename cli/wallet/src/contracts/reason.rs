@@ -158,7 +158,6 @@ fn unknown(output: &[u8]) -> Reason {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use alloy_dyn_abi::JsonAbiExt;

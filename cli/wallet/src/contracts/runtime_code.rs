@@ -79,7 +79,6 @@ fn unlisted_immutables(code: &[u8]) -> Vec<Range<usize>> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

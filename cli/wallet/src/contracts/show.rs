@@ -108,7 +108,6 @@ fn object_or_array(pairs: Vec<(&str, Value)>) -> Value {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 pub(super) mod tests {
     use super::*;
     use alloy_primitives::{B256, I256, U256};

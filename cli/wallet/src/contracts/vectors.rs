@@ -1,7 +1,5 @@
 //! Tests the CLI's decoder against the vectors that the explorer's decoder must pass too.
 
-#![allow(clippy::unwrap_used)]
-
 use alloy_json_abi::JsonAbi;
 use alloy_primitives::{B256, Bytes};
 use serde::Deserialize;

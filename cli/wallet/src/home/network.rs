@@ -160,7 +160,6 @@ fn wrong_network_error(pinned: &Network, network: &Network) -> Failure {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -47,7 +47,6 @@ fn hmac_halves(mac_key: &[u8], parts: &[&[u8]]) -> (Zeroizing<[u8; 32]>, Zeroizi
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use alloy_primitives::hex;

@@ -178,8 +178,9 @@ fn parse_numbered_row<'a>(parts: &[&'a str]) -> Option<Vec<(usize, &'a str)>> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use alloy_primitives::hex;
 
@@ -222,7 +223,7 @@ mod tests {
         assert_eq!(error, WordsError::Unknown { number: 1, nearest: Some("abandon") });
         assert!(!error.to_string().contains("abandno"));
         let accented = "abandon ".repeat(11) + "ab\u{F6}ut";
-        assert!(matches!(Words::parse(&accented), Err(WordsError::Unknown { number: 12, .. })));
+        assert_matches!(Words::parse(&accented), Err(WordsError::Unknown { number: 12, .. }));
         assert_eq!(Words::parse(&"abandon ".repeat(12)).unwrap_err(), WordsError::Checksum);
     }
 

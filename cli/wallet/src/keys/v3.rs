@@ -155,8 +155,9 @@ fn deserialize_hex<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, 
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     const SECRET: [u8; 32] = [7; 32];
@@ -195,7 +196,7 @@ mod tests {
         let salt = Bytes::from_static(&[1; 32]);
         for (n, r, p) in [(2, 1 << 22, 16), (1 << 26, 8, 1), (u64::MAX, 8, 1), (1 << 18, 8, 17), (3, 8, 1)] {
             let refused = Kdf::Scrypt { n, r, p, salt: salt.clone() }.derive(b"").unwrap_err();
-            assert!(matches!(refused, KeystoreError::Form(_)), "{n} {r} {p}");
+            assert_matches!(refused, KeystoreError::Form(_), "{n} {r} {p}");
         }
         for c in [0, u32::MAX] {
             assert!(Kdf::Pbkdf2 { c, salt: salt.clone() }.derive(b"").is_err());

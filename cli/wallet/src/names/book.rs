@@ -202,7 +202,6 @@ fn deserialize_depth_limited_abi<'de, D: serde::Deserializer<'de>>(
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::contracts::argument::Addresses;

@@ -411,7 +411,6 @@ fn bad_address(text: &str, error: &AddressError) -> Failure {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

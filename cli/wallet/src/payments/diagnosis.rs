@@ -192,7 +192,6 @@ impl SenderQueue {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use synod_types::amount::{GWEI, SYN};
     use synod_types::{Address, B256, BlockHash, Bytes, Gas, Height};

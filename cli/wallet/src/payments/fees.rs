@@ -302,7 +302,6 @@ pub fn parse_fee(text: &str) -> Result<u128, ParseFeeError> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -1,8 +1,6 @@
 //! A property test of the table parser. Whatever the table's format, each row is parsed with exactly the
 //! asset and amount that were written, or the table is rejected.
 
-#![allow(clippy::unwrap_used)]
-
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::RngSeed;

@@ -1,7 +1,5 @@
 //! Tests the table parser on the formats that spreadsheets and other tools produce.
 
-#![allow(clippy::unwrap_used)]
-
 use super::*;
 use crate::names::Account;
 use crate::text::amount::decimal;

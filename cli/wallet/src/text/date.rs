@@ -72,7 +72,6 @@ fn format_time(time: UnixMillis, form: &str) -> String {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

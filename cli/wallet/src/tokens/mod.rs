@@ -460,7 +460,6 @@ fn unknown_token_error(session: &Session, text: &str, failure: Failure) -> Failu
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

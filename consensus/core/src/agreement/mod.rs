@@ -474,8 +474,8 @@ impl Protocol for Agreement {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
     use std::collections::BTreeMap;
 
     use alloy_primitives::B256;
@@ -553,7 +553,7 @@ mod tests {
     #[test]
     fn a_certificate_is_sent_in_a_message_type_that_old_releases_can_decode() {
         let (_, certificate) = learner_config_and_certificate(ORDERINGS[3]);
-        assert!(matches!(Message::certified("fast-paxos", certificate.clone()), Message::Pbft(_)));
-        assert!(matches!(Message::certified("zab", certificate), Message::Zab(_)));
+        assert_matches!(Message::certified("fast-paxos", certificate.clone()), Message::Pbft(_));
+        assert_matches!(Message::certified("zab", certificate), Message::Zab(_));
     }
 }

@@ -1,5 +1,4 @@
 //! A test harness that drives a single BPCon member step by step.
-#![allow(clippy::unwrap_used)]
 #![cfg_attr(not(test), allow(dead_code))]
 
 use synod_types::Slot;

@@ -1,5 +1,5 @@
 //! Tests how a single BPCon member responds to each message.
-#![allow(clippy::unwrap_used)]
+use std::assert_matches;
 
 use synod_types::{Epoch, Position, Slot};
 
@@ -26,7 +26,7 @@ fn bpx_3_a_member_echoes_accepts_delivers_and_attests_to_the_primary_alone() {
     assert_eq!(stage.records.len(), 2, "the body and the echo are written before that");
     stage.receive(0, Message::Prepare(stage.proof(one)));
     assert_eq!(stage.sent_votes(Phase::Accept), [one]);
-    assert!(matches!(stage.records.last(), Some(Record::Accepted(_))));
+    assert_matches!(stage.records.last(), Some(Record::Accepted(_)));
     stage.receive(0, stage.decision(one));
     let position = Position { epoch: Epoch(0), slot: Slot(1) };
     assert_eq!(stage.appended, [(position, payload.bytes().clone())]);
@@ -106,7 +106,7 @@ fn bpx_1_invalid_proposals_are_not_echoed() {
     let bad = body("bad");
     let vote = stage.pre_prepare(choice(0, 1, &bad));
     let refused = stage.expect_rejection(0, Message::PrePrepare { vote, body: Some(bad) });
-    assert!(matches!(refused, Fault::InvalidPayload(_)));
+    assert_matches!(refused, Fault::InvalidPayload(_));
     let not_its_own =
         Fault::AgainstTheRules("sent a vote that does not match its role or the message's phase".to_owned());
     let foreign = stage.vote(2, Phase::PrePrepare, one);

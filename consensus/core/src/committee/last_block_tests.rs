@@ -7,6 +7,8 @@
 //!
 //! The block must also become final if its certificate survives only in the vote journals (GEN-22).
 
+use std::assert_matches;
+
 use synod_types::{Slot, mutant};
 
 use super::rules::Rules;
@@ -215,7 +217,7 @@ fn gen_22_a_journalled_certificate_of_another_block_makes_nothing_final() {
         uncertified: vec![hash(9)],
         ..History::default()
     });
-    assert!(matches!(members.stages[0].events[..], [Event::Diverged { .. }, ..]));
+    assert_matches!(members.stages[0].events[..], [Event::Diverged { .. }, ..]);
     assert!(!members.has_certificate(0));
 }
 

@@ -1,6 +1,5 @@
 //! Tests quorums, certificates and evidence, with every way in which a certificate can be wrong.
-#![allow(clippy::unwrap_used)]
-
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -106,15 +105,15 @@ fn cry_4_a_certificate_of_another_network_or_epoch_is_rejected() {
     let good = certificate(&here, &signers[..3], statement(2, 5));
     assert_eq!(good.verify(&here), Ok(()));
     let (other_network, _) = committee(4, 2, 7);
-    assert!(matches!(good.verify(&other_network), Err(CertificateError::BadSignature(_))));
+    assert_matches!(good.verify(&other_network), Err(CertificateError::BadSignature(_)));
     let (next_epoch, _) = committee(4, 3, 1);
-    assert!(matches!(good.verify(&next_epoch), Err(CertificateError::Foreign { .. })));
+    assert_matches!(good.verify(&next_epoch), Err(CertificateError::Foreign { .. }));
     let mut renamed = good.clone();
     renamed.statement.position.epoch = Epoch(3);
-    assert!(matches!(renamed.verify(&next_epoch), Err(CertificateError::BadSignature(_))));
+    assert_matches!(renamed.verify(&next_epoch), Err(CertificateError::BadSignature(_)));
     let mut higher = good;
     higher.statement.height = Height(16);
-    assert!(matches!(higher.verify(&here), Err(CertificateError::Foreign { .. })));
+    assert_matches!(higher.verify(&here), Err(CertificateError::Foreign { .. }));
 }
 
 /// S-B5: each way in which a certificate can be wrong has its own error.

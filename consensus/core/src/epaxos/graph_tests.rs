@@ -1,6 +1,4 @@
 //! Compares the algorithms with exhaustive searches on random graphs.
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeMap;
 
 use super::*;

@@ -11,8 +11,6 @@
 //! last member.
 //!
 //! Set `SYNOD_EXPLORE_RECOVERIES` and `SYNOD_EXPLORE_RESTARTS` to change the bounds.
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 

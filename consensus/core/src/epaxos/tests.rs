@@ -1,6 +1,5 @@
 //! Tests of members under EPaxos, step by step. They include the published bugs of other implementations.
-#![allow(clippy::unwrap_used)]
-
+use std::assert_matches;
 use std::cell::Cell;
 
 use std::collections::BTreeMap;
@@ -442,7 +441,7 @@ fn malformed_and_impersonated_messages_are_rejected() {
     let bad = body("bad");
     let invalid =
         Message::PreAccept { id: payload_id(1, 0), initial: value(&bad, vec![0; 3]), body: Some(bad) };
-    assert!(matches!(stage.expect_rejection(0, invalid), Fault::InvalidPayload(_)));
+    assert_matches!(stage.expect_rejection(0, invalid), Fault::InvalidPayload(_));
     let accept = Message::Accept { id: payload_id(1, 0), ballot: ballot(0, 0), value: of(vec![0; 3]) };
     assert!(
         stage.is_refused(2, accept.clone()) && !stage.is_refused(0, accept),

@@ -1,5 +1,5 @@
 //! Tests how a single Fast Paxos member responds to each message.
-#![allow(clippy::unwrap_used)]
+use std::assert_matches;
 
 use synod_types::{Epoch, Position, Slot};
 
@@ -290,5 +290,5 @@ fn malformed_and_impersonated_messages_are_rejected() {
     let fault_text = stage.expect_rejection(0, Message::Accept { vote, body: None }).to_string();
     assert_eq!(fault_text, "sent a wrong proposal: its round is fast");
     let invalid = Message::Propose { slot: Slot(1), body: Some(bad) };
-    assert!(matches!(stage.expect_rejection(0, invalid), Fault::InvalidPayload(_)));
+    assert_matches!(stage.expect_rejection(0, invalid), Fault::InvalidPayload(_));
 }

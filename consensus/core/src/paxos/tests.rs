@@ -1,5 +1,5 @@
 //! Tests how a single Multi-Paxos member responds to each message.
-#![allow(clippy::unwrap_used)]
+use std::assert_matches;
 
 use synod_types::{Epoch, Position, Slot};
 
@@ -424,7 +424,7 @@ fn malformed_and_impersonated_messages_are_rejected() {
     }
     let bad = body("bad");
     let proposal = Message::Accept { vote: vote(1, 0, 1, &bad), body: Some(bad) };
-    assert!(matches!(stage.expect_rejection(0, proposal), Fault::InvalidPayload(_)));
+    assert_matches!(stage.expect_rejection(0, proposal), Fault::InvalidPayload(_));
     let other = Message::Accept { vote: vote(1, 0, 1, &payload), body: Some(body("two")) };
     assert_eq!(stage.expect_rejection(0, other), Fault::WrongBody);
 }
@@ -438,7 +438,7 @@ fn gen_13_a_compacted_journal_restores_all_promises_and_votes() {
         let payload = body(&slot.to_string());
         stage.receive(0, Message::Accept { vote: vote(1, 0, slot, &payload), body: Some(payload) });
     }
-    assert!(matches!(stage.records[0], Record::Promised(_)), "it began anew");
+    assert_matches!(stage.records[0], Record::Promised(_), "it began anew");
     let before = stage.replica.protocol().promises();
     stage.restart(History::default());
     assert_eq!(stage.replica.protocol().promises(), before);

@@ -1,5 +1,5 @@
 //! Tests how a single PBFT member responds to each message.
-#![allow(clippy::unwrap_used)]
+use std::assert_matches;
 
 use synod_types::{Epoch, Position, Slot};
 
@@ -27,7 +27,7 @@ fn pbft_3_a_backup_prepares_commits_delivers_and_attests() {
     assert_eq!(stage.records.len(), 2, "the body and the acceptance are written before that");
     stage.receive(2, Message::Prepare(stage.vote(2, Phase::Prepare, one)));
     assert!(stage.has_sent(|message| matches!(message, Message::Commit(vote) if vote.choice == one)));
-    assert!(matches!(stage.records.last(), Some(Record::Prepared(_))));
+    assert_matches!(stage.records.last(), Some(Record::Prepared(_)));
     stage.receive(0, Message::Commit(stage.vote(0, Phase::Commit, one)));
     assert!(stage.appended.is_empty(), "two commits are no quorum");
     stage.receive(0, Message::Commit(stage.vote(0, Phase::Commit, one)));
@@ -60,7 +60,7 @@ fn pbft_2_invalid_proposals_are_not_accepted() {
     let bad = body("bad");
     let vote = stage.vote(0, Phase::PrePrepare, choice(0, 1, &bad));
     let refused = stage.expect_rejection(0, Message::PrePrepare { vote, body: Some(bad) });
-    assert!(matches!(refused, Fault::InvalidPayload(_)));
+    assert_matches!(refused, Fault::InvalidPayload(_));
     let foreign = stage.vote(2, Phase::PrePrepare, choice(0, 1, &payload));
     let not_its_own =
         Fault::AgainstTheRules("sent a vote that does not match its role or the message's phase".to_owned());

@@ -12,7 +12,6 @@ pub(super) fn max_open_slots(quorum: usize) -> u64 {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use std::collections::BTreeMap;
 

@@ -1,8 +1,6 @@
 //! Statistics of the difficulty rule on a test network (a block every 2 s, a half-life of 8 s): after a
 //! tenfold change of the hash power, and while the power is steady. Solve times are drawn from an exponential
 //! distribution.
-#![allow(clippy::unwrap_used)]
-
 use super::*;
 use crate::random::Random;
 

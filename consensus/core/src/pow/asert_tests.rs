@@ -1,7 +1,5 @@
 //! Compares ASERT with the published test vectors, with a big-integer model of the same formula, and with the
 //! exact exponential.
-#![allow(clippy::unwrap_used)]
-
 use super::*;
 use crate::random::Random;
 

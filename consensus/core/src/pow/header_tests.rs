@@ -1,6 +1,4 @@
 //! Tests headers, compact targets and work with real Bitcoin headers and Bitcoin's own difficulty rule.
-#![allow(clippy::unwrap_used)]
-
 use super::*;
 use alloy_primitives::hex;
 

@@ -1,5 +1,7 @@
 //! Tests the rule that forgives pauses (POW-15).
 
+use std::assert_matches;
+
 use alloy_primitives::U256;
 use synod_types::genesis::Ordering;
 
@@ -115,5 +117,5 @@ fn pow_15_forgiven_pauses_are_tracked_per_branch_in_old_headers_and_across_a_res
 
     let repaying = Config { rules: Rules { counted_gap_seconds: None, ..config.rules }, ..config };
     node.receive(3, Message::NewBlock(branch(&repaying, &common, 1, 2, 3).remove(0)));
-    assert!(matches!(node.accused[..], [(Peer(3), Fault::Header(HeaderError::WrongBits { .. }))]));
+    assert_matches!(node.accused[..], [(Peer(3), Fault::Header(HeaderError::WrongBits { .. }))]);
 }

@@ -1,6 +1,5 @@
 //! Tests of one node through its public interface, with scripted peers and a scripted ledger.
-#![allow(clippy::unwrap_used)]
-
+use std::assert_matches;
 use std::collections::{BTreeMap, VecDeque};
 
 use alloy_primitives::{Address, Bytes};
@@ -465,7 +464,7 @@ fn a9_pow_5_an_honest_peer_with_a_long_light_branch_is_not_accused() {
     ours.iter().for_each(|body| node.receive(1, Message::NewBlock(body.clone())));
     let work = Work(alloy_primitives::U256::from(60));
     node.receive(2, Message::Tip { block_hash: theirs[2].hash(), height: Height(3), work });
-    assert!(matches!(node.sent.last(), Some((Peer(2), Message::AskHeaders { .. }))));
+    assert_matches!(node.sent.last(), Some((Peer(2), Message::AskHeaders { .. })));
     node.receive(2, Message::Headers { headers: headers(&theirs) });
     theirs.iter().for_each(|body| node.receive(2, Message::Body(body.clone())));
     assert_eq!(node.tip(), theirs[29].hash(), "all of its headers were taken, and the branch is heavier");
@@ -575,7 +574,7 @@ fn pow_11_a_new_tip_cancels_and_replaces_the_mining_template() {
     let mut node = TestNode::new(config);
     assert!(node.jobs.is_empty(), "the genesis block's second is not over");
     node.advance_ms(1_000);
-    assert!(matches!(node.jobs.last(), Some(Job::Assemble { height: Height(1), .. })));
+    assert_matches!(node.jobs.last(), Some(Job::Assemble { height: Height(1), .. }));
     node.receive(1, Message::NewBlock(blocks[0].clone()));
     assert!(node.cancels > 0);
     let Some(Job::Assemble { parent, height, .. }) = node.jobs.last() else { panic!("a job follows") };
@@ -603,10 +602,7 @@ fn messages_round_trip_and_hostile_lengths_are_refused() {
     long[end - 8..].fill(0xff);
     assert!(Message::from_bytes(&long).is_err());
     let many = Message::AskHeaders { locator: vec![genesis().hash(); 65] };
-    assert!(matches!(
-        ProofOfWork::check(&config, Peer(1), many),
-        Err(Fault::TooMany { count: 65, limit: 64 })
-    ));
+    assert_matches!(ProofOfWork::check(&config, Peer(1), many), Err(Fault::TooMany { count: 65, limit: 64 }));
 }
 
 #[cfg(feature = "mutants")]

@@ -1,5 +1,7 @@
 //! Tests the warnings about clocks (POW-17) and private branches (POW-18).
 
+use std::assert_matches;
+
 use alloy_primitives::U256;
 
 use super::*;
@@ -102,7 +104,7 @@ fn pow_18_an_unproven_claim_causes_a_warning_but_stops_neither_mining_nor_settli
     let work = Work(U256::from(2_002));
     node.receive(1, Message::Tip { block_hash: BlockHash::default(), height: Height(1_000), work });
     node.step(Input::Done(Outcome::Solved(chain[0].clone())));
-    assert!(matches!(node.jobs.last(), Some(Job::Assemble { height: Height(2), .. })));
+    assert_matches!(node.jobs.last(), Some(Job::Assemble { height: Height(2), .. }));
     assert_eq!([node.status_fact("peer_lead_blocks"), node.status_fact("proven_height")], ["1000", "1"]);
     assert_eq!(node.status_fact("caught_up_with_peers"), "0");
     node.advance_ms(13_000);

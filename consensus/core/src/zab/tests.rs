@@ -1,5 +1,5 @@
 //! Tests of one member under Zab, including ZooKeeper's published defects.
-#![allow(clippy::unwrap_used)]
+use std::assert_matches;
 
 use synod_types::Slot;
 
@@ -191,7 +191,7 @@ fn messages_out_of_bounds_are_refused() {
     assert_eq!(refused(wrong), Fault::WrongBody);
     let bad = body("bad");
     let invalid = Message::Propose { entry: entry(1, 1, 1, &bad), body: Some(bad) };
-    assert!(matches!(refused(invalid), Fault::InvalidPayload(_)));
+    assert_matches!(refused(invalid), Fault::InvalidPayload(_));
     let statement = stage.certificate(1).statement;
     let theirs = crate::committee::Attestation::new(&stage.committee, &stage.signers[2], statement);
     assert_eq!(refused(Message::Attestation(theirs)), Fault::Impersonation(MemberIndex(2)));
@@ -237,7 +237,7 @@ fn a_slow_download_postpones_the_block_fetch_for_as_long_as_it_has_taken() {
     stage.advance_ms(9_000);
     assert!(stage.jobs.is_empty());
     stage.advance_ms(2_000);
-    assert!(matches!(stage.jobs[..], [Job::Fetch { .. }]));
+    assert_matches!(stage.jobs[..], [Job::Fetch { .. }]);
 }
 
 #[test]
@@ -248,5 +248,5 @@ fn the_block_fetch_waits_while_the_largest_payload_may_be_crossing_a_slow_link()
     stage.advance_ms(120_000);
     assert!(stage.jobs.is_empty());
     stage.advance_ms(40_000);
-    assert!(matches!(stage.jobs[..], [Job::Fetch { .. }]));
+    assert_matches!(stage.jobs[..], [Job::Fetch { .. }]);
 }

@@ -1,6 +1,4 @@
 //! Whole runs of committees. SYNOD_SIM_SEEDS and SYNOD_SIM_STRIDE set the size of the searches.
-#![allow(clippy::unwrap_used)]
-
 use crate::committee::figures::{figures, syncs};
 use crate::committee::twins::{CASES, run_case};
 #[cfg(feature = "mutants")]

@@ -1,6 +1,4 @@
 //! Tests complete runs of the proof-of-work simulation.
-#![allow(clippy::unwrap_used)]
-
 use crate::{Options, run};
 
 fn seeds(default: u64) -> u64 {

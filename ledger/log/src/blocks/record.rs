@@ -117,7 +117,6 @@ fn encode_tip(kind: u8, tip: &Tip, out: &mut Vec<u8>) {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use alloy_primitives::hex;
 

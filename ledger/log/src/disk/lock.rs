@@ -32,8 +32,9 @@ impl Drop for FileLock {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -41,7 +42,7 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         let acquire = || FileLock::try_acquire(&file.reopen().unwrap());
         let lock = acquire().unwrap();
-        assert!(matches!(acquire(), Err(TryLockError::WouldBlock)));
+        assert_matches!(acquire(), Err(TryLockError::WouldBlock));
         let _inherited_by_child = lock.file().try_clone().unwrap();
         drop(lock);
         assert!(acquire().is_ok());

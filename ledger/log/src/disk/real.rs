@@ -225,8 +225,9 @@ pub(super) fn disk_error(operation: Operation, path: &Path, error: io::Error) ->
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -234,7 +235,7 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         let path = home.path().join("a/b");
         let first = RealDisk::open(&path).unwrap();
-        assert!(matches!(RealDisk::open(&path), Err(DiskError::Locked { .. })));
+        assert_matches!(RealDisk::open(&path), Err(DiskError::Locked { .. }));
         drop(first);
         assert!(RealDisk::open(&path).is_ok());
     }
@@ -255,20 +256,20 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         let disk = RealDisk::open(home.path()).unwrap();
         let file = disk.create("one").unwrap();
-        assert!(matches!(disk.create("one"), Err(DiskError::AlreadyExists { .. })));
+        assert_matches!(disk.create("one"), Err(DiskError::AlreadyExists { .. }));
         file.write_at(3, b"abc").unwrap();
         file.sync_data().unwrap();
         assert_eq!(file.length().unwrap(), 6);
         let mut bytes = [9; 6];
         file.read_at(0, &mut bytes).unwrap();
         assert_eq!(&bytes, b"\0\0\0abc");
-        assert!(matches!(file.read_at(1, &mut bytes), Err(DiskError::ShortRead { end: 7, .. })));
+        assert_matches!(file.read_at(1, &mut bytes), Err(DiskError::ShortRead { end: 7, .. }));
         disk.rename("one", "two").unwrap();
         disk.sync_folder().unwrap();
         fs::write(home.path().join("._two"), "metadata").unwrap();
         assert_eq!(disk.list().unwrap(), ["two"]);
-        assert!(matches!(disk.open("one"), Err(DiskError::NotFound { .. })));
+        assert_matches!(disk.open("one"), Err(DiskError::NotFound { .. }));
         disk.remove("two").unwrap();
-        assert!(matches!(disk.open("../passwd"), Err(DiskError::BadName { .. })));
+        assert_matches!(disk.open("../passwd"), Err(DiskError::BadName { .. }));
     }
 }

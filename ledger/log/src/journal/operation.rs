@@ -131,7 +131,6 @@ fn decode_position(bytes: &[u8]) -> Option<Position> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use alloy_primitives::hex;
 

@@ -2,6 +2,7 @@
 //! restarts, pruning, and a crash at any operation. Lost blocks must be identified, and only their original
 //! bytes may be accepted as a repair.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use synod_hostile::seed_range;
@@ -58,7 +59,7 @@ impl Model {
     fn check(&self, log: &BlockLog<SimDisk>, trimmed: u64) {
         assert_eq!(log.tip(), self.tip.map(|(height, number)| tip(height, number)));
         let Some((top, _)) = self.tip else { return };
-        assert!(matches!(log.block_at(Height(top + 1)), Err(BlockLogError::AboveTip { .. })));
+        assert_matches!(log.block_at(Height(top + 1)), Err(BlockLogError::AboveTip { .. }));
         for (at, number) in self.chain.iter().enumerate() {
             let height = self.first + at as u64;
             match log.block_at(Height(height)) {
@@ -235,7 +236,7 @@ fn the_first_commit_group_may_rewind_to_the_parent_of_its_first_block() {
     let mut log = open(&disk);
     log.append(tip(1, 1), hash(0), &block_bytes(1)).unwrap();
     log.append(tip(2, 2), hash(1), &block_bytes(2)).unwrap();
-    assert!(matches!(log.rewind(tip(0, 9)), Err(BlockLogError::Disordered { .. })));
+    assert_matches!(log.rewind(tip(0, 9)), Err(BlockLogError::Disordered { .. }));
     log.rewind(tip(0, 0)).unwrap();
     log.append(tip(1, 3), hash(0), &block_bytes(3)).unwrap();
     log.commit().unwrap();
@@ -254,14 +255,14 @@ fn a_rewind_cannot_go_below_the_logs_base_but_a_restart_may_jump_to_any_height()
     log.rewind(tip(100, 100)).unwrap();
     log.append(tip(101, 3), hash(100), b"other").unwrap();
     log.commit().unwrap();
-    assert!(matches!(log.rewind(tip(90, 90)), Err(BlockLogError::Trimmed { floor: Height(101) })));
+    assert_matches!(log.rewind(tip(90, 90)), Err(BlockLogError::Trimmed { floor: Height(101) }));
     log.restart(tip(5000, 50)).unwrap();
     log.append(tip(5001, 51), hash(50), b"after the snapshot").unwrap();
     log.commit().unwrap();
     drop(log);
     let log = open(&disk);
     assert_eq!((log.tip(), log.heights()), (Some(tip(5001, 51)), Height(5001)..Height(5002)));
-    assert!(matches!(log.block_at(Height(101)), Err(BlockLogError::Trimmed { .. })));
+    assert_matches!(log.block_at(Height(101)), Err(BlockLogError::Trimmed { .. }));
     assert_eq!(log.block_with(hash(3)).unwrap().unwrap().bytes, b"other");
 }
 
@@ -271,7 +272,7 @@ fn gen_9_a_commit_group_larger_than_a_frame_is_rejected_entirely() {
     let mut log = open(&disk);
     log.append(tip(1, 1), hash(0), &[1; 5000]).unwrap();
     let refused = log.append(tip(2, 2), hash(1), &[2; 5000]);
-    assert!(matches!(refused, Err(BlockLogError::Log(LogError::TooLarge { .. }))));
+    assert_matches!(refused, Err(BlockLogError::Log(LogError::TooLarge { .. })));
     log.commit().unwrap();
     log.append(tip(2, 2), hash(1), &[2; 5000]).unwrap();
     log.commit().unwrap();
@@ -297,7 +298,7 @@ fn lose_and_repair(disk: &SimDisk, damage: impl Fn()) {
         let lying = records(heights.start.0, &lies);
         let lying: Vec<&[Record<'_>]> = lying.iter().map(<[_; 1]>::as_slice).collect();
         let refused = log.repair(lost.first, &lying);
-        assert!(matches!(refused, Err(BlockLogError::Log(LogError::WrongRepair { .. }))));
+        assert_matches!(refused, Err(BlockLogError::Log(LogError::WrongRepair { .. })));
         let honest = records(heights.start.0, &right);
         let honest: Vec<&[Record<'_>]> = honest.iter().map(<[_; 1]>::as_slice).collect();
         log.repair(lost.first, &honest).unwrap();
@@ -350,11 +351,11 @@ fn s_d5_a_block_corrupted_after_startup_is_not_served_and_can_be_restored() {
     let model = chain_of(&disk, 3);
     let mut log = open(&disk);
     assert!(disk.flip("0000000000.seg", 8192 + 130, 1));
-    assert!(matches!(log.block_at(Height(1)), Err(BlockLogError::Log(LogError::Damaged { .. }))));
+    assert_matches!(log.block_at(Height(1)), Err(BlockLogError::Log(LogError::Damaged { .. })));
     assert!(log.block_with(hash(1)).is_err());
     log.block_at(Height(2)).unwrap();
     let refused = log.repair(FrameNumber(1), &records(1, &[b"another".to_vec()])[0]);
-    assert!(matches!(refused, Err(BlockLogError::Log(LogError::WrongRepair { .. }))));
+    assert_matches!(refused, Err(BlockLogError::Log(LogError::WrongRepair { .. })));
     for number in 1..=3 {
         log.repair(FrameNumber(number), &records(number, &[block_bytes(number)])[0]).unwrap();
     }
@@ -378,5 +379,5 @@ fn consecutive_block_reads_share_one_frame_read_and_a_later_read_detects_damage(
     assert!(disk.flip(&segment_names(&disk)[0], 8192 + 300, 1));
     assert_eq!(log.block_at(Height(2)).unwrap().bytes, block_bytes(2));
     assert_eq!(log.block_with(hash(3)).unwrap().unwrap().bytes, block_bytes(3));
-    assert!(matches!(log.block_at(Height(3)), Err(BlockLogError::Log(LogError::Damaged { .. }))));
+    assert_matches!(log.block_at(Height(3)), Err(BlockLogError::Log(LogError::Damaged { .. })));
 }

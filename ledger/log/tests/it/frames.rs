@@ -1,6 +1,8 @@
 //! Tests the frame log on a simulated disk, with a crash at every operation, device failures, a full disk and
 //! pruning. The model is the list of acknowledged frames.
 
+use std::assert_matches;
+
 use synod_hostile::seed_range;
 use synod_log::disk::{Choices, Disk, DiskError, Faults, PowerCut, SimDisk};
 use synod_log::{FrameLog, FrameNumber, LogError, LogKind, LogOptions, create, open};
@@ -159,8 +161,8 @@ fn a_written_frame_is_not_served_before_its_commit() {
     let mut log = filled(&disk, &[100]);
     let number = log.append(b"second").unwrap();
     assert!(!log.durable().covers(number));
-    assert!(matches!(log.read(number), Err(LogError::Unknown { .. })));
-    assert!(matches!(log.append(b"third"), Err(LogError::Uncommitted)));
+    assert_matches!(log.read(number), Err(LogError::Unknown { .. }));
+    assert_matches!(log.append(b"third"), Err(LogError::Uncommitted));
     assert!(log.commit().unwrap().covers(number));
     assert_eq!(log.read(number).unwrap(), b"second");
 }
@@ -198,12 +200,12 @@ fn failing_sync() {
     while log.prepare_ahead().unwrap() {}
     disk.set_faults(Faults { failing_syncs: [disk.syncs() + 1].into(), ..Faults::default() });
     log.append(b"never acknowledged").unwrap();
-    assert!(matches!(log.commit(), Err(LogError::Disk(DiskError::Failed { .. }))));
-    assert!(matches!(log.commit(), Err(LogError::Stopped)));
-    assert!(matches!(log.append(b"more"), Err(LogError::Stopped)));
-    assert!(matches!(log.read(FrameNumber(1)), Err(LogError::Stopped)));
-    assert!(matches!(log.prepare_ahead(), Err(LogError::Stopped)));
-    assert!(matches!(log.trim_below(FrameNumber(1)), Err(LogError::Stopped)));
+    assert_matches!(log.commit(), Err(LogError::Disk(DiskError::Failed { .. })));
+    assert_matches!(log.commit(), Err(LogError::Stopped));
+    assert_matches!(log.append(b"more"), Err(LogError::Stopped));
+    assert_matches!(log.read(FrameNumber(1)), Err(LogError::Stopped));
+    assert_matches!(log.prepare_ahead(), Err(LogError::Stopped));
+    assert_matches!(log.trim_below(FrameNumber(1)), Err(LogError::Stopped));
 }
 
 #[test]
@@ -281,7 +283,7 @@ fn s_d4_a_full_disk_refuses_appends_keeps_reads_and_recovers() {
             Err(error) => break error,
         }
     };
-    assert!(matches!(&full, LogError::Disk(error) if error.is_no_space()), "{full}");
+    assert_matches!(&full, LogError::Disk(error) if error.is_no_space());
     assert!(lengths.len() > 4, "the segment that stood already is filled first");
     assert!(log.append(&[1; 3000]).is_err());
     check_frames(&log, &lengths);
@@ -306,7 +308,7 @@ fn gen_13_reading_a_trimmed_frame_fails_as_trimmed_even_after_a_restart() {
     disk.power_cut(PowerCut::LoseUnsynced, &mut Choices::new(0));
     let (log, _) = reopen(&disk);
     assert_eq!(log.floor(), floor);
-    assert!(matches!(log.read(FrameNumber(1)), Err(LogError::Trimmed { floor: found }) if found == floor));
+    assert_matches!(log.read(FrameNumber(1)), Err(LogError::Trimmed { floor: found }) if found == floor);
     check_frame(log.read(FrameNumber(9)), 9, &lengths);
     drop(log);
     // The block log finds its floor without its marker too; a votes log is refused without one.
@@ -410,13 +412,13 @@ fn gen_9_payloads_and_kinds_out_of_bounds_are_refused() {
     let disk = SimDisk::new(0);
     let mut log = filled(&disk, &[1]);
     let limit = log.largest_payload();
-    assert!(matches!(log.append(&vec![0; limit + 1]), Err(LogError::TooLarge { .. })));
+    assert_matches!(log.append(&vec![0; limit + 1]), Err(LogError::TooLarge { .. }));
     log.append(&vec![1; limit]).unwrap();
     log.commit().unwrap();
     drop(log);
     let votes = LogOptions { kind: LogKind::Votes, ..options(1) };
-    assert!(matches!(open(disk.clone(), votes), Err(LogError::Kind { .. })));
-    assert!(matches!(create(disk, options(1), 0), Err(LogError::Exists { .. })));
+    assert_matches!(open(disk.clone(), votes), Err(LogError::Kind { .. }));
+    assert_matches!(create(disk, options(1), 0), Err(LogError::Exists { .. }));
 }
 
 #[test]

@@ -2,6 +2,7 @@
 //! compaction. A missing, rolled-back or damaged journal must report an error instead of appearing empty
 //! (GEN-3).
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use synod_hostile::seed_range;
@@ -163,19 +164,19 @@ fn open_error(disk: &SimDisk) -> JournalError {
 #[test]
 fn gen_3_a_missing_journal_is_an_error_instead_of_an_empty_journal() {
     let disk = SimDisk::new(0);
-    assert!(matches!(open_error(&disk), JournalError::Log(LogError::Missing { .. })));
+    assert_matches!(open_error(&disk), JournalError::Log(LogError::Missing { .. }));
     create_journal_with_votes(&disk, 20);
     let image = disk.image();
     // Without its marker: nobody knows what was trimmed or lost, and it cannot be made anew over the votes.
     disk.remove("marker").unwrap();
     assert!(open_error(&disk).is_amnesia());
     let again = Journal::create(disk.clone(), options(), 2).unwrap_err();
-    assert!(matches!(again, JournalError::Log(LogError::Exists { .. })));
+    assert_matches!(again, JournalError::Log(LogError::Exists { .. }));
     // Without its segments: the marker knows better.
     disk.restore(&image);
     segment_names(&disk).iter().for_each(|name| disk.remove(name).unwrap());
-    assert!(matches!(open_error(&disk), JournalError::RolledBack { .. }));
-    assert!(matches!(open_error(&disk), JournalError::RolledBack { .. }), "asking twice does not help");
+    assert_matches!(open_error(&disk), JournalError::RolledBack { .. });
+    assert_matches!(open_error(&disk), JournalError::RolledBack { .. }, "asking twice does not help");
     // With a damaged marker.
     disk.restore(&image);
     (0..84).for_each(|at| {
@@ -210,7 +211,7 @@ fn gen_3_a_damaged_vote_is_reported_with_its_segment_and_offset() {
     create_journal_with_votes(&disk, 5);
     disk.flip("0000000000.seg", 8192 + 512 + 200, 1);
     let refused = open_error(&disk);
-    assert!(matches!(refused, JournalError::Damaged { segment: 0, offset: 8704, .. }), "{refused}");
+    assert_matches!(refused, JournalError::Damaged { segment: 0, offset: 8704, .. });
     assert!(refused.is_amnesia() && refused.to_string().contains("must rejoin"));
 }
 
@@ -284,5 +285,5 @@ fn a_vote_journal_cannot_be_opened_as_a_block_log() {
     create_journal_with_votes(&disk, 1);
     let blocks = LogOptions { salt: Salt([1; 16]), ..support::options(1) };
     let refused = synod_log::open(disk, blocks);
-    assert!(matches!(refused, Err(LogError::Kind { .. })));
+    assert_matches!(refused, Err(LogError::Kind { .. }));
 }

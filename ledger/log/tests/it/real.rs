@@ -1,6 +1,7 @@
 //! Tests the logs in a real directory: data persists after reopening, and only one process can hold a log at
 //! a time.
 
+use std::assert_matches;
 use std::path::Path;
 
 use synod_log::blocks::{
@@ -26,7 +27,7 @@ fn sto_1_blocks_written_to_a_folder_are_read_by_the_next_process() {
     };
     for run in 0..4 {
         let disk = RealDisk::open(&path).unwrap();
-        assert!(matches!(RealDisk::open(&path), Err(DiskError::Locked { .. })));
+        assert_matches!(RealDisk::open(&path), Err(DiskError::Locked { .. }));
         let OpenedBlocks::Whole(mut log, report) = BlockLog::open(disk, options(run)).unwrap() else {
             panic!("damaged")
         };

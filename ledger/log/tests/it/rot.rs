@@ -2,6 +2,8 @@
 //! misdirected or lost sector writes. A torn tail must be cleared, damage in the middle must be reported
 //! until it is repaired, and wrong data must never be returned.
 
+use std::assert_matches;
+
 use synod_hostile::seed_range;
 use synod_log::disk::{Choices, Disk, SimDisk};
 use synod_log::{DamagedLog, FrameLog, FrameNumber, LogError, Opened, Report, open};
@@ -98,7 +100,7 @@ fn repaired_only_by_the_right_payload(mut log: DamagedLog<SimDisk>) {
     let number = damage[0].first.0;
     for other in 1..=LENGTHS.len() as u64 {
         if other == number {
-            assert!(matches!(log.read(FrameNumber(other)), Err(LogError::Damaged { .. })));
+            assert_matches!(log.read(FrameNumber(other)), Err(LogError::Damaged { .. }));
         } else {
             check_frame(log.read(FrameNumber(other)), other, &LENGTHS);
         }
@@ -107,9 +109,9 @@ fn repaired_only_by_the_right_payload(mut log: DamagedLog<SimDisk>) {
     let mut wrong = right.clone();
     wrong.push(1);
     let first = FrameNumber(number);
-    assert!(matches!(log.repair(first, &[&wrong]), Err(LogError::WrongRepair { .. })));
-    assert!(matches!(log.repair(first, &[]), Err(LogError::WrongRepair { .. })));
-    assert!(matches!(log.repair(FrameNumber(99), &[&right]), Err(LogError::WrongRepair { .. })));
+    assert_matches!(log.repair(first, &[&wrong]), Err(LogError::WrongRepair { .. }));
+    assert_matches!(log.repair(first, &[]), Err(LogError::WrongRepair { .. }));
+    assert_matches!(log.repair(FrameNumber(99), &[&right]), Err(LogError::WrongRepair { .. }));
     log.repair(first, &[&right]).unwrap();
     let (log, report) = expect_intact(log.reopen().unwrap());
     assert_eq!((report.torn, check_frames(&log, &LENGTHS)), (None, LENGTHS.len() as u64));
@@ -198,9 +200,7 @@ fn s_d5_corruption_after_startup_is_detected_on_read() {
     let log = filled(&disk, &[700, 700, 700]);
     disk.flip("0000000000.seg", 8192 + 300, 4);
     let first = FrameNumber(1);
-    assert!(
-        matches!(log.read(first), Err(LogError::Damaged { segment: 0, frame, offset: 8192 }) if frame == first)
-    );
+    assert_matches!(log.read(first), Err(LogError::Damaged { segment: 0, frame, offset: 8192 }) if frame == first);
     log.read(FrameNumber(2)).unwrap();
 }
 
@@ -235,6 +235,6 @@ fn an_unknown_format_version_is_rejected_with_advice() {
     let file = disk.open("0000000000.seg").unwrap();
     synod_log::disk::DiskFile::write_at(&file, 0, &header).unwrap();
     let error = open(disk, options(9)).unwrap_err();
-    assert!(matches!(error, LogError::Version { found: 2, known: 1, .. }));
+    assert_matches!(error, LogError::Version { found: 2, known: 1, .. });
     assert!(error.to_string().contains("use the version that wrote it"));
 }

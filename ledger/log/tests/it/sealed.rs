@@ -1,5 +1,6 @@
 //! Tests that a log with sealed segments yields the same chain as a log that is read in full.
 
+use std::assert_matches;
 use std::sync::Arc;
 
 use synod_hostile::seed_range;
@@ -158,12 +159,12 @@ fn a_damaged_or_missing_segment_is_detected_and_repaired_only_with_its_own_block
         let sealed = Arc::clone(log.sealed().unwrap());
         let summary = sealed.summary(segment).unwrap();
         assert!(log.block_at(Height(summary.low)).is_err() && sealed.take_suspect() == Some(segment));
-        assert!(matches!(sealed.check(&summary), Err(LogError::Damaged { .. })));
+        assert_matches!(sealed.check(&summary), Err(LogError::Damaged { .. }));
         let at = |height: Height| chain[(height.0 - first) as usize].clone();
         let lie = repair_segment(&sealed, &summary, &mut |height, _| {
             Some(Fetched { bytes: chain[1].bytes.slice(1..), ..at(height) })
         });
-        assert!(matches!(lie, Err(LogError::WrongRepair { .. })));
+        assert_matches!(lie, Err(LogError::WrongRepair { .. }));
         assert!(!repair_segment(&sealed, &summary, &mut |_, _| None).unwrap());
         assert!(repair_segment(&sealed, &summary, &mut |height, _| Some(at(height))).unwrap());
         check(&log, &chain);

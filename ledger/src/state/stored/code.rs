@@ -55,8 +55,9 @@ fn key(hash: &B256, suffix: &[u8]) -> Vec<u8> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use synod_log::disk::SimDisk;
 
     use super::*;
@@ -90,6 +91,6 @@ mod tests {
     #[test]
     fn a_lost_part_is_reported_as_damage() {
         let pages = stored(&entries(&HASH, &vec![1; 65_536])[1..]);
-        assert!(matches!(read(&pages, &HASH), Err(StoreError::Damaged(_))));
+        assert_matches!(read(&pages, &HASH), Err(StoreError::Damaged(_)));
     }
 }

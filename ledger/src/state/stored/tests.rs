@@ -5,8 +5,6 @@
 //! open for reading, abandons updates midway, and restarts the store. Every read must match a plain map, and
 //! the store's size must stay bounded. `SYNOD_STORE_SEEDS` sets the number of seeds.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -3,6 +3,8 @@
 
 mod payment_names;
 
+use std::assert_matches;
+
 use synod_ledger::account_history::{MovementKind, MovementPlace, Movements};
 use synod_ledger::call_at_block::Bounds;
 use synod_ledger::execution::lists::{self, Register};
@@ -149,11 +151,11 @@ fn new_rules_hold_from_the_next_block_and_old_blocks_keep_theirs() {
     let head = chain.head();
     assert_eq!((head.commitment.gas_limit, head.commitment.base_fee), (Gas(3_000_000), 3 * GWEI));
     let four = (2..6).map(|from| call(&chain, from, Some(COUNTER), [])).collect();
-    assert!(matches!(extend(&mut chain, four).1[..], [LeftOut::BlockGas { .. }]));
+    assert_matches!(extend(&mut chain, four).1[..], [LeftOut::BlockGas { .. }]);
 
     let bounds = Bounds { gas: 1_000_000, memory_bytes: 1 << 20, is_time_up: &|| false };
     let again = chain.reader().trace(&before.id(), NoTracer, &bounds).unwrap().unwrap();
-    assert!(matches!(again.execution.status, synod_vm::Status::Halt(_)), "the trace uses Cancun");
+    assert_matches!(again.execution.status, synod_vm::Status::Halt(_), "the trace uses Cancun");
 
     // A later change keeps the earlier values.
     assert!(amend(&mut chain, "closed=true"));
@@ -301,13 +303,13 @@ fn on_a_free_network_an_empty_account_can_send_whatever_fee_it_offers() {
     }
     assert_eq!((chain.head().commitment.base_fee, chain.view().system().burnt), (0, U256::ZERO));
     let too_much = |chain: &Chain| transfer(chain.rules(), &key(51), 0, key(9).public(), 1);
-    assert!(matches!(run(&mut chain, too_much), Err(LeftOut::Unaffordable { .. })));
+    assert_matches!(run(&mut chain, too_much), Err(LeftOut::Unaffordable { .. }));
 
     assert!(amend(&mut chain, "free=false; ethereum_transactions=false"));
-    assert!(matches!(
+    assert_matches!(
         run(&mut chain, |chain| call(chain, 50, Some(COUNTER), [])),
         Err(LeftOut::Unaffordable { .. })
-    ));
+    );
     assert_eq!(run(&mut chain, |chain| ethereum_transaction(chain, 1, |_| {})), Err(LeftOut::NativeOnly));
     assert_eq!(chain.head().commitment.base_fee, GWEI);
     replay_on_second_node(&chain);

@@ -1,6 +1,8 @@
 //! Tests that Ethereum transactions are decoded strictly, and cannot be attributed to anyone but their
 //! signer.
 
+use std::assert_matches;
+
 use super::*;
 use crate::codec;
 use crate::number::Gas;
@@ -120,7 +122,7 @@ fn cry_4_a_changed_envelope_is_malformed_or_of_another_sender() {
             );
         }
         let longer = [signed.raw(), &[0][..]].concat();
-        assert!(matches!(EthereumTransaction::from_raw(longer.into()), Err(EthereumError::Malformed { .. })));
+        assert_matches!(EthereumTransaction::from_raw(longer.into()), Err(EthereumError::Malformed { .. }));
     }
 }
 
@@ -162,7 +164,7 @@ fn type_4_needs_a_recipient_and_an_authorization_but_no_valid_one() {
 fn a_tip_above_the_fee_is_refused() {
     let greedy = EthereumRequest { max_tip: 2_000_000_001, ..request(EthereumKind::DynamicFee) }.sign(&key());
     let refused = Transaction::Ethereum(greedy).verify(&CHAIN);
-    assert!(matches!(refused, Err(TransactionError::TipAboveFee { .. })));
+    assert_matches!(refused, Err(TransactionError::TipAboveFee { .. }));
 }
 
 #[test]

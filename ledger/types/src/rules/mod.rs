@@ -18,7 +18,6 @@ mod declaration;
 mod node_id;
 mod settings;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 
 #[doc(hidden)]

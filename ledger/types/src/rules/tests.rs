@@ -66,7 +66,7 @@ fn values_that_could_stop_a_committee_are_refused() {
         Setting::TargetGasPerSecond(0),
         Setting::FeePeriodMs(0),
     ] {
-        assert!(matches!(amended(&[setting]), Err(RuleError::OutOfBounds { .. })), "{setting}");
+        assert_matches!(amended(&[setting]), Err(RuleError::OutOfBounds { .. }), "{setting}");
     }
     let above = RuleError::CapAboveBlock { cap: Gas(3_000_000), block: Gas(2_000_000) };
     assert_eq!(

@@ -48,7 +48,6 @@ fn hash_of_fixed_bytes(code: &[u8], variable: &[Range<usize>]) -> Option<B256> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -1,7 +1,5 @@
 //! Tests the catalogue's file, its selectors and the recognition of proxies.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeMap;
 
 use alloy_primitives::{Address, B256, Bytes, hex, keccak256};

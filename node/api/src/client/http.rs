@@ -210,7 +210,6 @@ fn post_request(url: &Url, body: &[u8]) -> Builder {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use std::assert_matches;
     use std::io::Write;

@@ -284,7 +284,6 @@ impl PartialEq for Url {
 impl Eq for Url {}
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -116,8 +116,8 @@ fn convert_error(error: Error) -> HttpError {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
     use std::net::TcpListener;
     use std::time::Duration;
 
@@ -139,6 +139,6 @@ mod tests {
         let mut socket = WebSocket::open(&url, time_limit).unwrap();
         assert_eq!(socket.receive(time_limit).unwrap(), b"[1,2]");
         node.join().unwrap();
-        assert!(matches!(socket.receive(time_limit), Err(HttpError::Broken(_))));
+        assert_matches!(socket.receive(time_limit), Err(HttpError::Broken(_)));
     }
 }

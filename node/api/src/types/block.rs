@@ -294,7 +294,6 @@ fn commitment(block: &Block) -> CommitmentView {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

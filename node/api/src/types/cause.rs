@@ -67,7 +67,6 @@ fn has_explanation(call: &TracedCall) -> bool {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use synod_types::{Address, B256, Bytes, Height, TransactionId, U256};
 

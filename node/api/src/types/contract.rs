@@ -350,7 +350,6 @@ pub fn describe_panic(code: U256) -> &'static str {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -202,7 +202,6 @@ impl From<&TransactionError> for ApiError {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -189,7 +189,6 @@ pub mod exact {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use serde::Serialize;

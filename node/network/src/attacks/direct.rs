@@ -1,6 +1,8 @@
 //! Tests attacks on the direct stream: invalid hellos, oversized frames, silence, and floods that are never
 //! read.
 
+use std::assert_matches;
+
 use super::*;
 use crate::config::{MESSAGE_LIMIT, MIB};
 use crate::frame;
@@ -26,7 +28,7 @@ async fn gen_6_a_peer_of_another_genesis_is_dropped_at_its_hello() {
     let mut attacker = Attacker::connect(victim.address(), OTHER).await;
     let mut stream = attacker.direct().await;
     let error = attacker.drive_swarm_during(hello.exchange(&mut stream, DEADLINE)).await.unwrap_err();
-    assert!(matches!(error, frame::HelloError::Genesis { theirs: GENESIS, .. }), "{error}");
+    assert_matches!(error, frame::HelloError::Genesis { theirs: GENESIS, .. });
     attacker.wait_until_dropped().await;
     victim.assert_serves_honest_peer().await;
     assert_eq!(victim.metric_value("refused_total{reason=\"hello\"}"), 1);
@@ -75,7 +77,7 @@ async fn a_second_direct_stream_is_reset_and_the_first_lives_on() {
     let (mut attacker, mut stream) = Attacker::joined(&mut victim, Names::of(&GENESIS).direct.as_ref()).await;
     let mut second = attacker.open().await.unwrap();
     let exchanged = attacker.drive_swarm_during(Hello::ours(GENESIS).exchange(&mut second, DEADLINE)).await;
-    assert!(matches!(exchanged, Err(frame::HelloError::Missing(_))), "{exchanged:?}");
+    assert_matches!(exchanged, Err(frame::HelloError::Missing(_)));
     let mut message = Vec::new();
     frame::append(&mut message, b"still here");
     attacker.drive_swarm_during(frame::write(&mut stream, &message, DEADLINE)).await.unwrap();

@@ -1,7 +1,5 @@
 //! Seeded tests of the address book and the peer selector against attackers. They use no sockets.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeSet;
 use std::time::Duration;
 

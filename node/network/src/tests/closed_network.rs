@@ -1,5 +1,7 @@
 //! Tests of closed networks. Node `n` derives its network key and its validator key from the seed `n`.
 
+use std::assert_matches;
+
 use synod_types::{Epoch, SecretKey};
 
 use super::*;
@@ -80,7 +82,7 @@ async fn a_node_with_an_old_list_fetches_from_an_unknown_peer_and_gives_it_nothi
     behind.network.gossip(Topic::Transactions, Bytes::from_static(b"out")).unwrap();
     assert!(!behind.network.send(name(5), Class::Vote, Bytes::from_static(b"vote")));
     assert!(behind.network.send_to_any(name(5), Class::Vote, Bytes::from_static(b"where")));
-    assert!(matches!(ahead.event().await, NetworkEvent::Message { data, .. } if data == b"where"[..]));
+    assert_matches!(ahead.event().await, NetworkEvent::Message { data, .. } if data == b"where"[..]);
     let serving = async {
         let NetworkEvent::Request { reply, .. } = ahead.event().await else {
             panic!("gossip reached the sync-only peer")
@@ -92,7 +94,7 @@ async fn a_node_with_an_old_list_fetches_from_an_unknown_peer_and_gives_it_nothi
 
     // Once it has caught up, it knows the peer. No gossip and no request of the sync-only peer has reached it.
     behind.network.admit(Epoch(3), allowlist(&[5], &[1]));
-    assert!(matches!(behind.event().await, NetworkEvent::Disconnected { .. }));
+    assert_matches!(behind.event().await, NetworkEvent::Disconnected { .. });
     behind.connected_to(1).await;
     assert!(!behind.network.is_sync_only(name(5)));
 }

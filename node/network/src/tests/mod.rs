@@ -10,6 +10,8 @@ mod honest_load;
 mod outages;
 mod stalls;
 
+use std::assert_matches;
+
 use crate::config::Timeouts;
 use crate::frame::Hello;
 use crate::lookup::Lookup;
@@ -259,7 +261,7 @@ async fn requests_are_answered_refused_and_bounded() {
     assert_eq!(ask(RESPONSE_LIMIT as u32 + 1).await, Err(RequestError::Refused));
     assert_eq!(client.request(name, Bytes::new()).await, Err(RequestError::Refused));
     let long = Bytes::from(vec![0; REQUEST_LIMIT + 1]);
-    assert!(matches!(client.request(name, long).await, Err(RequestError::TooLarge { .. })));
+    assert_matches!(client.request(name, long).await, Err(RequestError::TooLarge { .. }));
     let nobody = PeerName::from_bytes([9; 32]);
     assert_eq!(client.request(nobody, Bytes::new()).await, Err(RequestError::NotConnected));
     answering.abort();
@@ -280,7 +282,7 @@ async fn the_largest_block_reaches_everybody() {
     println!("a block of {} bytes reached three nodes in {:?}", block.len(), begun.elapsed());
     let longer = Bytes::from(vec![5; Topic::Blocks.limit() + 1]);
     let refused = nodes[0].network.gossip(Topic::Blocks, longer);
-    assert!(matches!(refused, Err(GossipError::TooLarge { .. })));
+    assert_matches!(refused, Err(GossipError::TooLarge { .. }));
 }
 
 /// P2P-2: on a line of three, the one in the middle decides what the last one hears.

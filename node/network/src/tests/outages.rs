@@ -1,5 +1,7 @@
 //! Tests peers that vanish, lack gossip, or are slow (P2P-13).
 
+use std::assert_matches;
+
 use super::*;
 use crate::config::{KIB, MIB};
 use crate::frame;
@@ -73,7 +75,7 @@ async fn votes_arrive_from_a_peer_that_never_subscribes_to_gossip() {
 async fn a_connection_that_stays_without_gossip_is_closed() {
     let mut node = launch_with_gossip_deadline(Duration::ZERO).await;
     connect_without_gossip(&node.network);
-    assert!(matches!(node.event().await, NetworkEvent::Connected { .. }));
+    assert_matches!(node.event().await, NetworkEvent::Connected { .. });
     node.until(|event| matches!(event, NetworkEvent::Disconnected { .. }).then_some(())).await;
 }
 
@@ -85,7 +87,7 @@ async fn timeouts_do_not_ban_a_configured_peer() {
     }
     // The driver handles commands in order, so a ban would come before this gossip.
     nodes[1].network.gossip(Topic::Blocks, Bytes::from_static(b"block")).unwrap();
-    assert!(matches!(nodes[0].event().await, NetworkEvent::Gossip { .. }));
+    assert_matches!(nodes[0].event().await, NetworkEvent::Gossip { .. });
 }
 
 /// Relays one connection, with at most 320 KiB per second from `target`.

@@ -1,7 +1,5 @@
 //! Tests the mempool with user scenarios, against a reference model, and for fairness between senders.
 
-#![allow(clippy::unwrap_used)]
-
 mod hold_back;
 mod hostile;
 mod model;

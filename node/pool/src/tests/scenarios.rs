@@ -1,5 +1,7 @@
 //! Tests the mempool from a sender's point of view.
 
+use std::assert_matches;
+
 use synod_types::fork::Forks;
 use synod_types::{ForkName, Gas, Height, TransactionId, U256, UnixMillis, VerifiedTransaction};
 
@@ -18,7 +20,7 @@ fn insert_new(pool: &mut Pool, accounts: &Accounts, terms: Terms) -> Transaction
     let transaction = verified(&terms);
     let id = transaction.id();
     let result = pool.insert(transaction, Origin::Network, NOW, accounts);
-    assert!(matches!(result, Ok(Insertion::Added { .. })), "{result:?}");
+    assert_matches!(result, Ok(Insertion::Added { .. }));
     id
 }
 
@@ -206,7 +208,7 @@ fn cry_5_only_the_next_1024_nonces_of_an_account_are_accepted() {
     assert_eq!(too_high, Err(Rejection::NonceTooHigh { nonce: 1_031, expected: 7, highest: 1_030 }));
     let too_low = insert(&mut pool, &accounts, at(6));
     assert_eq!(too_low, Err(Rejection::NonceTooLow { nonce: 6, expected: 7 }));
-    assert!(matches!(insert(&mut pool, &accounts, at(u64::MAX)), Err(Rejection::NonceTooHigh { .. })));
+    assert_matches!(insert(&mut pool, &accounts, at(u64::MAX)), Err(Rejection::NonceTooHigh { .. }));
 }
 
 #[test]
@@ -215,14 +217,14 @@ fn a_transaction_that_can_never_be_included_is_rejected_on_submission() {
     let accounts = Accounts::funded();
     let mut refused = |terms| insert(&mut pool, &accounts, terms).unwrap_err();
     let low = Terms { max_fee: FLOOR - 1, max_tip: 0, ..Terms::default() };
-    assert!(matches!(refused(low), Rejection::FeeTooLow { .. }));
-    assert!(matches!(refused(Terms { gas: 20_999, ..Terms::default() }), Rejection::GasTooLow { .. }));
-    assert!(matches!(refused(Terms { gas: 10_000_001, ..Terms::default() }), Rejection::GasTooHigh { .. }));
-    assert!(matches!(refused(Terms { data: 128 * 1024, ..Terms::default() }), Rejection::TooLarge { .. }));
+    assert_matches!(refused(low), Rejection::FeeTooLow { .. });
+    assert_matches!(refused(Terms { gas: 20_999, ..Terms::default() }), Rejection::GasTooLow { .. });
+    assert_matches!(refused(Terms { gas: 10_000_001, ..Terms::default() }), Rejection::GasTooHigh { .. });
+    assert_matches!(refused(Terms { data: 128 * 1024, ..Terms::default() }), Rejection::TooLarge { .. });
     let past = Terms { valid_until: Some(TIP.height.0), ..Terms::default() };
-    assert!(matches!(refused(past), Rejection::Expired { next: Height(11), .. }));
+    assert_matches!(refused(past), Rejection::Expired { next: Height(11), .. });
     let overflowing = Terms { max_fee: u128::MAX, gas: 10_000_000, ..Terms::default() };
-    assert!(matches!(refused(overflowing), Rejection::InsufficientFunds { .. }));
+    assert_matches!(refused(overflowing), Rejection::InsufficientFunds { .. });
     insert_new(&mut pool, &accounts, Terms { valid_until: Some(TIP.height.0 + 1), ..Terms::default() });
 }
 
@@ -299,7 +301,7 @@ fn non_executable_transactions_are_evicted_first_whatever_their_fee() {
     let entered = insert(&mut pool, &accounts, Terms { sender: 4, max_fee: 60, ..Terms::default() }).unwrap();
     assert_eq!(entered, Insertion::Added { replaced: None, evicted: vec![gapped] });
     let late = insert(&mut pool, &accounts, Terms { nonce: 5, max_fee: 1 << 60, ..Terms::default() });
-    assert!(matches!(late, Err(Rejection::PoolFull { .. })));
+    assert_matches!(late, Err(Rejection::PoolFull { .. }));
 }
 
 #[test]
@@ -414,7 +416,7 @@ fn pow_9_a_transaction_funded_by_a_reverted_payment_is_reinserted_and_waits_for_
     });
     assert_eq!(report.returned, [payment.id(), spending.id()]);
     assert_eq!(ids(&pool.select(ROOM, 50)), [payment.id()]);
-    assert!(matches!(pool.waiting(spending.id(), TIP.base_fee), Some(Waiting::Funds { .. })));
+    assert_matches!(pool.waiting(spending.id(), TIP.base_fee), Some(Waiting::Funds { .. }));
     accounts.set(1, 0, 1 << 40);
     accounts.set(2, 1, u128::MAX);
     let report = apply_block(&mut pool, &accounts, std::slice::from_ref(&payment));

@@ -129,7 +129,6 @@ impl Collector for MinersFigures {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use prometheus_client::registry::Registry;
 

@@ -263,7 +263,6 @@ fn work_of(header: &Header) -> U256 {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use synod_ledger::execution::Proposal;
     use synod_ledger::{Ledger, LoggedHistory, Options, testing};

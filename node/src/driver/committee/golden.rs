@@ -1,8 +1,6 @@
 //! Pins the encodings of a committee's peer messages, apart from those of the consensus protocols. See
 //! [`crate::driver::golden`]. The signatures are real, so the samples also pin what is signed.
 
-#![allow(clippy::unwrap_used)]
-
 use serde_json::json;
 use synod_api::types::FollowerView;
 use synod_consensus_core::agreement::Message;

@@ -92,6 +92,8 @@ impl Jam {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use synod_consensus_core::Peer;
 
     use super::*;
@@ -115,7 +117,7 @@ mod tests {
         assert!(!queue.try_send(droppable()), "the deferred events come first");
 
         queue.send(droppable());
-        assert!(matches!(
+        assert_matches!(
             receiver.try_iter().collect::<Vec<_>>()[..],
             [
                 Input::Connected(Peer(2)),
@@ -123,7 +125,7 @@ mod tests {
                 Input::Connected(Peer(1)),
                 Input::Demand { .. }
             ]
-        ));
+        );
         assert!(queue.try_send(droppable()));
     }
 }

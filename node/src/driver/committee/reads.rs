@@ -259,7 +259,6 @@ pub(super) fn decode_status(network: &Network, peer: PeerName, response: &[u8]) 
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -137,7 +137,6 @@ fn batch_and_send(
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use crossbeam_channel::bounded;
     use synod_test_features::wait::DEADLINE;

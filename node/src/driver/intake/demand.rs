@@ -229,8 +229,9 @@ impl DemandReport {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use synod_consensus_core::Input;
     use synod_consensus_core::agreement::Agreement;
     use synod_ledger::block_log::MemoryHistory;
@@ -255,10 +256,7 @@ mod tests {
             let payment = verified(&Terms { sender, max_fee: 1 << 40, ..Terms::default() });
             pool.lock().insert(payment.clone(), Origin::Local, clock.wall(), &Accounts::funded()).unwrap();
             demand.note_added(payment.transaction().encoded_length(), Origin::Local);
-            assert!(
-                matches!(inbox.take_demand(), Some(Input::Demand { bytes: 1.., .. })),
-                "payment {sender}"
-            );
+            assert_matches!(inbox.take_demand(), Some(Input::Demand { bytes: 1.., .. }), "payment {sender}");
             pool.mark_proposed(
                 payment.id().0,
                 &Selection::new(demand.select_beyond_offers(ROOM, 0), genesis.chain_id),

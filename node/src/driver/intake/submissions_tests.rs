@@ -1,6 +1,4 @@
 //! Tests the `submissions` thread with real verification threads and a real `pool.log`.
-#![allow(clippy::unwrap_used)]
-
 use prometheus_client::registry::Registry;
 use synod_consensus_core::agreement::Agreement;
 use synod_ledger::block_log::MemoryHistory;

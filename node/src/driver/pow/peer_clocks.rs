@@ -138,7 +138,6 @@ impl PeerClocks {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use synod_test_features::async_wait::until;
 

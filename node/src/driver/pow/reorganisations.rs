@@ -161,7 +161,6 @@ fn is_recent(record: &ReorganisationView, now: UnixMillis) -> bool {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::testing::unmined_block;

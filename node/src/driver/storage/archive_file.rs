@@ -259,7 +259,6 @@ pub(crate) fn failed(path: &Path) -> impl Fn(std::io::Error) -> ArchiveError {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use synod_consensus_core::committee::{Attested, Signatures};
 

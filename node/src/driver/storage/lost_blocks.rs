@@ -79,7 +79,6 @@ pub(in crate::driver) fn may_lack_signed(
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

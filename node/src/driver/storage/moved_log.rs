@@ -55,7 +55,6 @@ pub(in crate::driver) fn has_moved(folder: &Path) -> bool {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

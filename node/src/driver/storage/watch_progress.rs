@@ -147,7 +147,6 @@ impl StoredDepth {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::testing::unmined_block;

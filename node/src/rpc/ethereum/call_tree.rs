@@ -217,7 +217,6 @@ fn is_empty(bytes: &Bytes) -> bool {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use serde_json::Value;

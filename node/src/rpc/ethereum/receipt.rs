@@ -211,7 +211,6 @@ fn receipt_object(
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use synod_pool::fixture::{CHAIN, Terms, signed};

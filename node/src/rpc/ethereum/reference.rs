@@ -110,7 +110,6 @@ fn parse_hash_or_height(text: &str) -> Option<BlockReference> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -352,7 +352,6 @@ pub(super) fn reversed_range_error(from: Height, to: Height) -> ApiError {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use serde_json::json;

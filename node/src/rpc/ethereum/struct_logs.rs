@@ -107,7 +107,6 @@ pub(super) fn serialize_steps(
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use alloy_primitives::Bytes;

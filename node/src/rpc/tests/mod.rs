@@ -1,7 +1,5 @@
 //! Tests of the RPC server. Each test starts a real server on its own port and connects to it over sockets.
 
-#![allow(clippy::unwrap_used)]
-
 mod abuse;
 mod bursts;
 mod client;

@@ -132,8 +132,9 @@ fn parse_caller_line(line: &str) -> Option<(Arc<str>, B256)> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     /// The SHA-256 hash of `abc`, as printed by `printf abc | sha256sum`.
@@ -151,7 +152,7 @@ mod tests {
         let warning = file.warning(Path::new("tokens")).unwrap();
         assert!(warning.starts_with("tokens: line 4 and 1 more") && !warning.contains(PREFIX), "{warning}");
         std::fs::write(&saved, vec![b'#'; LIMIT + 1]).unwrap();
-        assert!(matches!(TokensFile::read(saved.path()), Err(FileError::TooLarge { .. })));
+        assert_matches!(TokensFile::read(saved.path()), Err(FileError::TooLarge { .. }));
     }
 
     #[test]

@@ -1,7 +1,5 @@
 //! Tests which connections get a slot, and which are evicted.
 
-#![allow(clippy::unwrap_used)]
-
 use super::*;
 
 fn without_grace(total: usize, per_client: usize) -> Arc<Slots> {

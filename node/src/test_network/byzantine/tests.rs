@@ -1,8 +1,6 @@
 //! Tests committees of four members, some of them Byzantine, in virtual time. A Byzantine member leads the
 //! first view.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 

@@ -3,6 +3,7 @@
 mod emulator;
 mod hostile;
 
+use std::assert_matches;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
@@ -198,7 +199,7 @@ async fn getblocktemplate_is_not_found_so_miners_fall_back_to_getwork() {
     blocking(move || {
         for kind in [Kind::Minerd, Kind::Opt] {
             let mut connection = Connection::new(address, kind, "miner", "secret");
-            assert!(matches!(connection.call("/", GBT_REQUEST, true), Err(Failed::Answer)), "{kind:?}");
+            assert_matches!(connection.call("/", GBT_REQUEST, true), Err(Failed::Answer), "{kind:?}");
             let reply = connection.post("/", GBT_REQUEST).unwrap();
             assert_eq!(reply.status, 404);
             assert_eq!(reply.json["error"]["code"].as_f64(), Some(-32601.0));

@@ -89,7 +89,6 @@ fn longest_gap_after(mut answers: Vec<Instant>, killed: Instant) -> Option<Durat
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

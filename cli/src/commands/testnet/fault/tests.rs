@@ -1,7 +1,5 @@
 //! Tests the parsing and formatting of a fault's nodes, links and times.
 
-#![allow(clippy::unwrap_used)]
-
 use synod_testnet::plan::Link;
 use synod_testnet::proxy::{Answer, Effect, Fault};
 

@@ -11,6 +11,7 @@
 mod epoch_ends;
 mod networks;
 
+use std::assert_matches;
 use std::fs;
 use std::os::unix::fs::FileExt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -206,7 +207,7 @@ impl Oracle {
         let archive = net.0.path().join("chain.synod");
         remove(&archive);
         let exported = net.synod(&["chain", "export", text(&own), text(&archive)]);
-        assert!(matches!(exported.status.code(), Some(0 | 6)), "{exported:?}");
+        assert_matches!(exported.status.code(), Some(0 | 6), "{exported:?}");
         let mut process = Process::start(net, node);
         let checked = loop {
             let before = status(net, node);

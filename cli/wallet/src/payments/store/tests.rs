@@ -1,7 +1,5 @@
 //! The journal on disk: crashes, damage, the index, and the migration.
 
-#![allow(clippy::unwrap_used)]
-
 use std::fs;
 
 use serde_json::json;

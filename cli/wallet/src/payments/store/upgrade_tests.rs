@@ -1,7 +1,5 @@
 //! The upgrade of the journals of the releases 0.5.0 to 0.9.0.
 
-#![allow(clippy::unwrap_used)]
-
 use std::fs;
 
 use serde_json::{Value, json};

@@ -1,6 +1,4 @@
 //! Whole runs of committees under BPCon. SYNOD_SIM_SEEDS and SYNOD_SIM_STRIDE set the size of the searches.
-#![allow(clippy::unwrap_used)]
-
 use super::super::figures::figures;
 use super::super::tests::{from_environment, run_without_violation, seeds, two_liars_of_four_are_named};
 use super::super::twins::{CASES, run_case_under};

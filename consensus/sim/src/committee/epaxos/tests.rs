@@ -1,6 +1,4 @@
 //! Whole runs of committees under EPaxos. SYNOD_SIM_SEEDS sets the size of the searches.
-#![allow(clippy::unwrap_used)]
-
 use std::sync::Arc;
 
 use alloy_primitives::{Address, B256};

@@ -2,8 +2,6 @@
 //!
 //! By default, the test runs a sample of the cells with few seeds. With SYNOD_SIM_SEEDS=4, as in `.ci/long`, it runs
 //! every cell with as many seeds as `synod sim table`.
-#![allow(clippy::unwrap_used)]
-
 use super::{Cell, ENTRIES, SEARCH, Verdict, cells, flp};
 use crate::report::Timing;
 

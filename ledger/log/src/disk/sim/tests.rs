@@ -1,6 +1,6 @@
 //! Tests that the simulated disk loses the data that a real disk may lose, keeps synced data, and is
 //! deterministic for a given seed.
-#![allow(clippy::unwrap_used)]
+use std::assert_matches;
 
 use super::*;
 use crate::disk::DiskFile;
@@ -74,7 +74,7 @@ fn a_synced_file_may_vanish_in_a_power_cut_if_its_directory_was_not_synced() {
     file.sync_data().unwrap();
     disk.power_cut(PowerCut::LoseUnsynced, &mut Choices::new(0));
     assert!(disk.list().unwrap().is_empty());
-    assert!(matches!(disk.open("a"), Err(DiskError::NotFound { .. })));
+    assert_matches!(disk.open("a"), Err(DiskError::NotFound { .. }));
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn s_d3_a_failed_sync_leaves_bytes_that_are_visible_clean_and_not_durable() {
     let file = written(&disk, "a");
     disk.set_faults(Faults { failing_syncs: [disk.syncs() + 1].into(), ..Faults::default() });
     file.write_at(0, &[2; 2048]).unwrap();
-    assert!(matches!(file.sync_data(), Err(DiskError::Failed { .. })));
+    assert_matches!(file.sync_data(), Err(DiskError::Failed { .. }));
     file.sync_data().unwrap();
     assert_eq!(disk.bytes("a").unwrap(), [2; 2048]);
     disk.power_cut(PowerCut::KeepUnsynced, &mut Choices::new(0));
@@ -107,10 +107,10 @@ fn s_c1_the_power_fails_at_the_chosen_operation_and_invalidates_open_files() {
     let file = written(&disk, "a");
     disk.set_faults(Faults { power_off_after: Some(disk.operations() + 1), ..Faults::default() });
     file.write_at(0, b"last").unwrap();
-    assert!(matches!(file.sync_data(), Err(DiskError::PowerLost)));
-    assert!(matches!(disk.list(), Err(DiskError::PowerLost)));
+    assert_matches!(file.sync_data(), Err(DiskError::PowerLost));
+    assert_matches!(disk.list(), Err(DiskError::PowerLost));
     disk.power_cut(PowerCut::LoseUnsynced, &mut Choices::new(0));
-    assert!(matches!(file.length(), Err(DiskError::PowerLost)));
+    assert_matches!(file.length(), Err(DiskError::PowerLost));
     assert_eq!(disk.bytes("a").unwrap()[0], 1);
 }
 

@@ -1,6 +1,4 @@
 //! Tests the decisions of the probes on constructed committees.
-#![allow(clippy::unwrap_used)]
-
 use synod_types::{Address, PublicKey};
 
 use super::*;

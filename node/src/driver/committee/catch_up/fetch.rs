@@ -587,6 +587,8 @@ fn decode_blocks(answer: &[u8]) -> Option<Vec<Block>> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use synod_test_features::wait::DEADLINE;
 
     use super::*;
@@ -610,7 +612,7 @@ mod tests {
         arrival.ready();
         stop.request();
         drop(queue);
-        assert!(matches!(ended.recv_timeout(DEADLINE), Ok(Err(BlockFetchError::Stopping))));
+        assert_matches!(ended.recv_timeout(DEADLINE), Ok(Err(BlockFetchError::Stopping)));
     }
 
     #[test]

@@ -218,7 +218,6 @@ fn download_chunks<S: SnapshotPeers, D: Disk>(
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use std::cell::RefCell;
     use std::collections::BTreeMap;

@@ -82,7 +82,6 @@ pub(super) fn matches_hash(block: &Block, hash: BlockHash) -> bool {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::driver::committee::fixture::chain;

@@ -1,7 +1,5 @@
 //! Pins the encodings of the exchange of contact records. See [`crate::driver::golden`].
 
-#![allow(clippy::unwrap_used)]
-
 use synod_consensus_core::committee::MemberIndex;
 use synod_network::PeerName;
 use synod_types::{Epoch, SecretKey};

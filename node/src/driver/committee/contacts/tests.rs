@@ -1,7 +1,5 @@
 //! Tests which contact records are accepted, and how they spread.
 
-#![allow(clippy::unwrap_used)]
-
 use std::path::Path;
 
 use synod_consensus_core::committee::MemberIndex;

@@ -51,7 +51,6 @@ pub fn footprint_of(payload: &Payload) -> Footprint {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use synod_pool::fixture::{CHAIN, GENESIS, NOW, Terms, address, verified};
     use synod_types::ethereum::{Authorization, EthereumKey, EthereumKind, EthereumRequest};

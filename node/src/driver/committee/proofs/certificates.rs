@@ -411,7 +411,6 @@ pub(crate) fn open_certificates(
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::driver::committee::fixture::Four;

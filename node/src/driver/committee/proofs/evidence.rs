@@ -221,7 +221,6 @@ pub fn divergence(node: &Path) -> Option<DivergenceView> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use synod_consensus_core::agreement::proves;
     use synod_consensus_core::committee::{Attestation, Attested, EpochRecord, SignedStatement};

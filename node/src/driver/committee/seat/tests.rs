@@ -1,7 +1,6 @@
 //! Tests the cases that the model omits: data directories from 0.3.0, forged signatures, lost blocks, late
 //! responses and damaged files.
-#![allow(clippy::unwrap_used)]
-
+use std::assert_matches;
 use std::fs;
 
 use synod_consensus_core::committee::{Committee, Signer};
@@ -179,7 +178,7 @@ fn rejoin_finds_the_key_that_release_3_put_aside() {
     fs::rename(folder.join(VOTES), folder.join(OUTDATED)).unwrap();
     fs::rename(folder.join(NEXT_VALIDATOR_KEY_FILE), &hidden).unwrap();
     let refused = prepare_rejoin(folder, &members(Some((next, 0)))[2], Epoch(3), GENESIS);
-    assert!(matches!(refused, Err(RejoinError::NoKey(Some(found))) if found == hidden));
+    assert_matches!(refused, Err(RejoinError::NoKey(Some(found))) if found == hidden);
     assert!(!folder.join(VOTES).exists());
 }
 

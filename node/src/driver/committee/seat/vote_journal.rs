@@ -232,7 +232,6 @@ impl SyncTimes {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use synod_consensus_core::committee::Payload;
     use synod_consensus_core::pbft;

@@ -24,7 +24,6 @@ mod schedule;
 mod serving;
 mod step;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 
 use std::collections::BTreeMap;

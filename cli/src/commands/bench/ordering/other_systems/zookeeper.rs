@@ -163,7 +163,6 @@ fn write_on_one_connection(
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

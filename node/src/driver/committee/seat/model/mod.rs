@@ -15,8 +15,6 @@
 //! The limits listed in `rule.rs` are not modelled: every vote is attested, `votes/` is never restored
 //! on its own, and a node that cannot know that it was restored keeps running until its peers have responded. The other
 //! members are always intact here; [`restored_committees`] explores copies of several members.
-#![allow(clippy::unwrap_used)]
-
 mod machine;
 mod overwritten;
 mod restored_committees;
