@@ -76,7 +76,7 @@ pub(crate) fn add_unknown_flag_tip(mut error: clap::Error, root: &Command, words
 
 /// Adds a tip to a "missing argument" error, if the user has probably meant a command that needs none.
 pub(crate) fn add_missing_argument_tip(mut error: clap::Error, words: &[String]) -> clap::Error {
-    let tip = words.windows(2).find_map(|pair| match (pair[0].as_str(), pair[1].as_str()) {
+    let tip = words.array_windows().find_map(|[first, second]| match (first.as_str(), second.as_str()) {
         ("testnet", "stop") => Some("`synod testnet down` stops all nodes"),
         ("testnet", "start") => Some("`synod testnet up` starts all nodes"),
         _ => None,

@@ -48,7 +48,7 @@ fn a_partition_is_healed_and_the_losing_side_reorganises() {
     net.json(&["testnet", "fault", "heal"]);
     net.until("one chain", || {
         let heads: Vec<_> = (0..4).map(|node| net.head(node)).collect();
-        heads.windows(2).all(|pair| pair[0] == pair[1])
+        heads.array_windows().all(|[previous, next]| previous == next)
     });
     // A new block may reach one of the two first; then one chain continues the other.
     net.until("no difference", || net.synod(&["chain", "diff", "0", "3"]).status.success());

@@ -241,7 +241,7 @@ impl Net {
     pub fn until_same_tip(&self, nodes: &[usize]) {
         self.until("one tip", || {
             let heads: Vec<_> = nodes.iter().map(|node| self.head(*node)).collect();
-            heads.windows(2).all(|pair| pair[0] == pair[1])
+            heads.array_windows().all(|[previous, next]| previous == next)
         });
     }
 

@@ -101,7 +101,7 @@ impl Manifest {
         if self.chain_id != genesis.chain_id || self.genesis != genesis.hash() {
             return Err(Untrue::OtherNetwork);
         }
-        let is_linked = self.headers.windows(2).all(|pair| pair[1].parent == pair[0].hash());
+        let is_linked = self.headers.array_windows().all(|[previous, next]| next.parent == previous.hash());
         let is_long_enough = self.headers.len() as u64 == self.height().0.min(BLOCK_HASHES);
         let (Some(first), Some(last)) = (self.headers.first(), self.headers.last()) else {
             return Err(Untrue::Headers);
@@ -114,7 +114,7 @@ impl Manifest {
         }
         let is_possible = |chunk: &ChunkName| (1..=CHUNK_LIMIT).contains(&(chunk.length as usize));
         let are_chunks = (1..=CHUNKS).contains(&self.chunks.len()) && self.chunks.iter().all(is_possible);
-        if are_chunks { Ok(()) } else { Err(Untrue::Chunks) }
+        are_chunks.ok_or(Untrue::Chunks)
     }
 
     /// Returns a copy of the manifest that lists different chunks, as a Byzantine peer could forge it.

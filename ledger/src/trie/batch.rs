@@ -36,7 +36,10 @@ impl Trie {
     pub(crate) fn try_apply(&mut self, batch: &[Change], threads: usize) -> Result<Vec<Change>, Vec<B256>> {
         let mut sorted = batch.to_vec();
         sorted.sort_unstable_by_key(|change| trie_sort_key(&change.key));
-        assert!(sorted.windows(2).all(|pair| pair[0].key != pair[1].key), "a key is named twice in a batch");
+        assert!(
+            sorted.array_windows().all(|[previous, next]| previous.key != next.key),
+            "a key is named twice in a batch"
+        );
         let mut survey = self.survey(&sorted, threads);
         let mut cold_keys: Vec<B256> =
             survey.parts.iter().flat_map(|part| &part.cold_keys).copied().collect();

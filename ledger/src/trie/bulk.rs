@@ -12,7 +12,10 @@ impl Trie {
     /// Panics if two leaves have the same key.
     pub fn from_leaves(mut leaves: Vec<Leaf>) -> Self {
         leaves.sort_unstable_by_key(|leaf| trie_sort_key(&leaf.key));
-        assert!(leaves.windows(2).all(|pair| pair[0].key != pair[1].key), "a key is named twice");
+        assert!(
+            leaves.array_windows().all(|[previous, next]| previous.key != next.key),
+            "a key is named twice"
+        );
         assert!(leaves.len() < COLD_BIT as usize, "2^30 leaves are more than memory holds");
         let mut trie = Self {
             nodes: Vec::with_capacity(leaves.len()),

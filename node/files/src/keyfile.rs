@@ -313,7 +313,7 @@ impl KeyFile {
 
     fn check(&self) -> Result<(), KeyFileError> {
         let demand = |holds: bool, field: &'static str, problem: &'static str| {
-            if holds { Ok(()) } else { Err(KeyFileError::Field { field, problem }) }
+            holds.ok_or(KeyFileError::Field { field, problem })
         };
         let Kdf { memory_kib, passes, lanes, .. } = self.kdf;
         demand([NATIVE, ETHEREUM].contains(&&*self.kind), "kind", "must be \"ed25519\" or \"secp256k1\"")?;

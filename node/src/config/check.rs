@@ -24,7 +24,7 @@ impl Config {
     /// Fails with [`ConfigError::Value`] for the first invalid setting.
     pub fn check(&self) -> Result<(), ConfigError> {
         let demand = |holds: bool, key: &'static str, problem: &str| {
-            if holds { Ok(()) } else { Err(ConfigError::Value { key, problem: problem.to_owned() }) }
+            holds.ok_or_else(|| ConfigError::Value { key, problem: problem.to_owned() })
         };
         let name_length = self.name.chars().count();
         demand((1..=64).contains(&name_length), "name", "must have 1 to 64 characters")?;

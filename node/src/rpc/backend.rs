@@ -8,7 +8,7 @@
 //! several nodes can tell which node lags. A node's height decreases only in a reorganisation, which is
 //! reported to subscribers.
 //!
-//! No method administers the node (RPC-2); that is done with `node.toml`, flags and signals. A [`ApiError`]
+//! No method administers the node (RPC-2); that is done with `node.toml`, flags and signals. An [`ApiError`]
 //! never contains a file path or a secret (RPC-6).
 
 use std::ops::RangeInclusive;

@@ -62,7 +62,7 @@ pub(super) type Admission = Result<(), ApiError>;
 impl Calls {
     /// Waits until the caller's rate allows another call.
     pub(super) async fn wait_for_rate_limit(&self, caller: &Caller) -> Admission {
-        if self.rates.wait_for_token(&caller.pass.client).await { Ok(()) } else { Err(rate_limit_error()) }
+        self.rates.wait_for_token(&caller.pass.client).await.ok_or_else(rate_limit_error)
     }
 
     /// Handles a message that has passed through the rate limiter, and returns the response, or `None` for

@@ -73,7 +73,7 @@ mod tests {
             assert!(required.is_sorted_by(|before, after| before >= after), "{method}");
             let mut names: Vec<&str> = params.iter().map(|param| param["name"].as_str().unwrap()).collect();
             names.sort_unstable();
-            assert!(names.windows(2).all(|pair| pair[0] != pair[1]), "{method}");
+            assert!(names.array_windows().all(|[previous, next]| previous != next), "{method}");
         }
     }
 }

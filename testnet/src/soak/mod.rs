@@ -253,7 +253,7 @@ async fn all_agree_at_height(clients: &[Client], height: u64) -> Result<bool, Te
         let block = client.block(BlockReference::Height(Height(height))).await?;
         seen.push((block.hash, block.commitment.state_root));
     }
-    Ok(seen.windows(2).all(|pair| pair[0] == pair[1]))
+    Ok(seen.array_windows().all(|[previous, next]| previous == next))
 }
 
 fn load_or_new_report(state: &Path, options: &SoakOptions) -> SoakReport {

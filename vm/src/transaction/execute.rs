@@ -21,7 +21,7 @@ impl Vm {
     ///
     /// # Errors
     ///
-    /// Fails with a [`InvalidTransaction`] if the transaction is invalid in this block, in which case it pays nothing.
+    /// Fails with an [`InvalidTransaction`] if the transaction is invalid in this block, in which case it pays nothing.
     pub fn execute(
         &mut self,
         host: &dyn Host,

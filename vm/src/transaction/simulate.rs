@@ -22,7 +22,7 @@ impl Vm {
     ///
     /// # Errors
     ///
-    /// Fails with a [`InvalidTransaction`] if, for example, the sender cannot pay or the cap is below the intrinsic gas.
+    /// Fails with an [`InvalidTransaction`] if, for example, the sender cannot pay or the cap is below the intrinsic gas.
     pub fn call(
         &mut self,
         host: &dyn Host,

@@ -69,7 +69,7 @@ impl ProvenPayment {
                 Some(token) => self.token_transfers.iter().any(|transfer| transfer.token == token),
                 None => !expected.names_asset || !self.transaction.value.is_zero(),
             };
-            return if moves_asset { Ok(()) } else { Err(Mismatch::OtherAsset { token: expected.token }) };
+            return moves_asset.ok_or(Mismatch::OtherAsset { token: expected.token });
         };
         if expected.token.is_none() && called == Some(account) && self.transaction.sender == account {
             return Err(Mismatch::PaidItself { account });

@@ -262,7 +262,7 @@ impl Transfers {
             result.steps.iter().filter(|step| step.kept_up()).map(|step| step.offered_per_second).max();
         let mut text = format!(
             "at most {best:.0} transfers final per second{}; {}\n{}\n{} under {}, {}; {}",
-            result.limit_per_second.map_or(String::new(), |limit| format!(
+            result.limit_per_second.map_or_default(|limit| format!(
                 ", {:.0} % of the {limit:.0} that {}",
                 100.0 * best / limit,
                 if self.token { "key recovery allows" } else { "signature checks allow" }

@@ -143,9 +143,9 @@ fn commented_entries(text: &str) -> Option<String> {
         let line = plain(line);
         let Some(comment) = line.trim().strip_prefix('#') else { return false };
         let cells: Vec<&str> = comment.split(['=', ',', ';', '\t']).map(unquoted).collect();
-        cells.windows(2).any(|pair| {
-            let is_name = !pair[0].is_empty() && !pair[0].contains(' ');
-            (is_name || pair[0].contains("0x")) && parse_amount(pair[1]).is_ok()
+        cells.array_windows().any(|[account, amount]| {
+            let is_name = !account.is_empty() && !account.contains(' ');
+            (is_name || account.contains("0x")) && parse_amount(amount).is_ok()
         })
     };
     let lines = text.lines().enumerate().filter(|(_, line)| is_entry(line));

@@ -83,7 +83,11 @@ fn switch_under_load(net: &Net, orderings: &[&str], title: &str) -> u128 {
             let switched = count();
             net.until("payments after the change", || count() > switched + 1);
             let around = paid.lock().unwrap()[first..].to_vec();
-            let pause = around.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(Duration::ZERO);
+            let pause = around
+                .array_windows()
+                .map(|[previous, next]| *next - *previous)
+                .max()
+                .unwrap_or(Duration::ZERO);
             println!("{title}: {before} to {ordering}: at most {} ms without a payment", pause.as_millis());
             before = ordering;
         }

@@ -75,7 +75,7 @@ fn check_vote(config: &Config, from: MemberIndex, vote: &Vote, phase: Phase) -> 
 
 fn check_signature(config: &Config, vote: &Vote) -> Result<(), Fault> {
     config.horizon.check_once("vote", vote, || {
-        if vote.is_signed(&config.committee) { Ok(()) } else { Err(Fault::BadSignature(vote.member)) }
+        vote.is_signed(&config.committee).ok_or(Fault::BadSignature(vote.member))
     })
 }
 
@@ -171,7 +171,7 @@ fn check_new_ballot(config: &Config, new_ballot: &NewBallot) -> Result<(), Fault
     }
     // Otherwise a Byzantine primary could fill the quorum with copies of one promise, or with old promises
     // that predate a decision.
-    if promises.windows(2).any(|pair| pair[0].member >= pair[1].member)
+    if promises.array_windows().any(|[previous, next]| previous.member >= next.member)
         || promises.iter().any(|promise| promise.view() != *ballot)
     {
         return Err(Fault::malformed(

@@ -263,7 +263,7 @@ impl<R: Rules> Protocol for R {
         if let Some(attestation) = message.as_attestation() {
             check_sender_is_author(from, attestation.member)?;
             config.horizon.check_once("attestation", attestation, || {
-                if attestation.is_valid(committee) { Ok(()) } else { Err(Fault::BadSignature(from)) }
+                attestation.is_valid(committee).ok_or(Fault::BadSignature(from))
             })?;
         }
         <R as Rules>::check(config, from, &message)?;

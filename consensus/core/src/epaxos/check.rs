@@ -63,7 +63,7 @@ pub(super) fn check(committee: &Committee, from: MemberIndex, message: &Message)
 
 fn check_id(id: Id, committee: &Committee) -> Result<(), Fault> {
     let is_valid = committee.has(id.at.member) && (1..=NUMBER_LIMIT).contains(&id.at.number);
-    if is_valid { Ok(()) } else { Err(Fault::malformed("message", "its instance ID is invalid")) }
+    is_valid.ok_or_else(|| Fault::malformed("message", "its instance ID is invalid"))
 }
 
 fn check_vector(vector: &Vector, committee: &Committee) -> Result<(), Fault> {
@@ -108,5 +108,5 @@ fn check_cut(cut: &Cut, committee: &Committee) -> Result<(), Fault> {
     check_vector(&cut.covered, committee)?;
     check_vector(&cut.seals, committee)?;
     let is_valid = (1..=NUMBER_LIMIT).contains(&cut.first.0) && cut.payloads.len() <= CUT_PAYLOADS_LIMIT;
-    if is_valid { Ok(()) } else { Err(Fault::malformed("cut", "its slots are out of bounds")) }
+    is_valid.ok_or_else(|| Fault::malformed("cut", "its slots are out of bounds"))
 }

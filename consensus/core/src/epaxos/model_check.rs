@@ -375,7 +375,10 @@ impl Model for System {
         vec![
             Property::always(AGREEMENT, |system: &Self, system_state: &SystemState| {
                 [0, 1].iter().all(|of| {
-                    system.committed_values(system_state, *of).windows(2).all(|two| two[0] == two[1])
+                    system
+                        .committed_values(system_state, *of)
+                        .array_windows()
+                        .all(|[previous, next]| previous == next)
                 })
             }),
             Property::always(VISIBILITY, |system: &Self, system_state: &SystemState| {

@@ -76,7 +76,7 @@ fn check_vote(config: &Config, from: MemberIndex, vote: &Vote) -> Result<(), Fau
 
 fn check_signature(config: &Config, vote: &Vote) -> Result<(), Fault> {
     config.horizon.check_once("vote", vote, || {
-        if vote.is_signed(&config.committee) { Ok(()) } else { Err(Fault::BadSignature(vote.member)) }
+        vote.is_signed(&config.committee).ok_or(Fault::BadSignature(vote.member))
     })
 }
 
@@ -181,7 +181,7 @@ fn check_new_view(config: &Config, new_view: &NewView) -> Result<(), Fault> {
     }
     // A repeated member would fake the quorum, and a VIEW-CHANGE for an earlier view omits what its sender
     // has prepared since.
-    if changes.windows(2).any(|pair| pair[0].member >= pair[1].member)
+    if changes.array_windows().any(|[previous, next]| previous.member >= next.member)
         || changes.iter().any(|change| change.view() != view)
     {
         return Err(Fault::malformed(

@@ -62,9 +62,9 @@ fn pow_3_two_real_periods_chain_up_and_pass_the_median_rule_in_official_vectors(
     let bytes = vectors("headers_822528_826559.bin");
     let headers: Vec<_> = bytes.chunks(80).map(header).collect();
     assert_eq!(headers.len(), 4032);
-    for pair in headers.windows(2) {
-        assert_eq!(pair[1].parent(), pair[0].hash());
-        assert!(check_work(&pair[1], bitcoin_limit()).is_ok());
+    for [parent, child] in headers.array_windows() {
+        assert_eq!(child.parent(), parent.hash());
+        assert!(check_work(child, bitcoin_limit()).is_ok());
     }
     for window in headers.windows(MEDIAN_SPAN + 1) {
         let times: Vec<u32> = window[..MEDIAN_SPAN].iter().rev().map(|header| header.header().time).collect();
@@ -81,8 +81,7 @@ fn pow_2_bitcoins_cumulative_work_is_reproduced_in_official_vectors() {
     let rows = table("chainwork.tsv");
     let headers = table("retarget_boundary_headers.tsv");
     let mut checked = 0;
-    for pair in rows.windows(2) {
-        let [(height, below), (next, above)] = pair else { unreachable!("windows of two") };
+    for [(height, below), (next, above)] in rows.array_windows() {
         let Some((_, bytes)) = headers.iter().find(|(at, _)| at == next) else { continue };
         let blocks = U256::from(next - height);
         let number = |bytes: &Vec<u8>| U256::from_be_slice(bytes);

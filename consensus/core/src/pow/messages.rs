@@ -225,7 +225,7 @@ pub(super) fn check(rules: &Rules, message: &Message) -> Result<(), Fault> {
 
 fn check_headers(rules: &Rules, headers: &[HashedHeader]) -> Result<(), Fault> {
     check_count(headers.len(), HEADERS_LIMIT)?;
-    if headers.windows(2).any(|pair| pair[1].parent() != pair[0].hash()) {
+    if headers.array_windows().any(|[previous, next]| next.parent() != previous.hash()) {
         return Err(Fault::BrokenHeaders);
     }
     for header in headers {

@@ -207,8 +207,10 @@ fn child(config: &Config, below: &[Body], time: u32, tag: u8) -> Body {
     let times: Vec<u32> =
         [genesis().time].into_iter().chain(below.iter().map(|body| body.header().header().time)).collect();
     let counted_gap = config.rules.counted_gap_seconds.unwrap_or(u32::MAX);
-    let forgiven: u32 =
-        times.windows(2).map(|pair| pair[1].saturating_sub(pair[0]).saturating_sub(counted_gap)).sum();
+    let forgiven: u32 = times
+        .array_windows()
+        .map(|[previous, next]| next.saturating_sub(*previous).saturating_sub(counted_gap))
+        .sum();
     let commitment = Commitment {
         format: FORMAT_VERSION,
         position: chain_position(height + 1),

@@ -258,7 +258,7 @@ impl<L: Ledger> World<'_, L> {
     fn check_final_convergence(&mut self, since: Time) {
         let works: Vec<_> = self.nodes.iter().map(|node| self.facts.work(node.ledger.tip())).collect();
         let now = self.scheduler.now();
-        if now > since.plus_ms(HUSH_MS) && works.windows(2).all(|pair| pair[0] == pair[1]) {
+        if now > since.plus_ms(HUSH_MS) && works.array_windows().all(|[previous, next]| previous == next) {
             self.stage = Stage::Over;
         } else if now > since.plus_ms(LAST_WORDS_MS) {
             self.report_divergence("though nothing was lost but the last block's announcement");

@@ -220,5 +220,5 @@ impl DiskError {
 /// Rejects file names that could refer to a path outside the directory.
 fn check_name(name: &str) -> Result<(), DiskError> {
     let plain = !name.is_empty() && !name.starts_with('.') && !name.contains(['/', '\\', '\0']);
-    if plain { Ok(()) } else { Err(DiskError::BadName { name: name.to_owned() }) }
+    plain.ok_or_else(|| DiskError::BadName { name: name.to_owned() })
 }

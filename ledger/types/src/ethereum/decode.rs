@@ -168,7 +168,7 @@ impl<'a> Items<'a> {
     }
 
     fn expect_end(&self) -> Result<(), EthereumError> {
-        if self.rest.is_empty() { Ok(()) } else { Err(malformed(self.field, "has too many fields")) }
+        self.rest.is_empty().ok_or_else(|| malformed(self.field, "has too many fields"))
     }
 }
 

@@ -15,7 +15,7 @@ impl Genesis {
     /// Fails with [`GenesisError::Value`] for the first invalid field.
     pub fn check(&self) -> Result<(), GenesisError> {
         let demand = |holds: bool, field: &'static str, problem: &str| {
-            if holds { Ok(()) } else { Err(GenesisError::Value { field, problem: problem.to_owned() }) }
+            holds.ok_or_else(|| GenesisError::Value { field, problem: problem.to_owned() })
         };
         demand((1..CHAIN_ID_LIMIT).contains(&self.chain_id), "chain_id", "must be from 1 to 2^52 - 1")?;
         demand(self.supply() < U256::from(1) << 128, "alloc", "the sum must be below 2^128 wei")?;

@@ -103,7 +103,7 @@ fn pad_into(blocks: &mut Vec<[u8; 64]>, message: &[u8]) {
 /// Hashes up to [`LANES`] padded messages, whose boundaries in `blocks` are given by `starts`, and appends
 /// the digests. The messages are processed in parallel until the shortest ends, and then individually.
 fn hash_group(blocks: &[[u8; 64]], starts: &[usize], digests: &mut Vec<B256>) {
-    let messages = starts.windows(2).map(|ends| &blocks[ends[0]..ends[1]]);
+    let messages = starts.array_windows().map(|&[start, end]| &blocks[start..end]);
     let Some(shortest) = messages.clone().map(<[_]>::len).min() else { return };
     let mut states = [INITIAL_STATE; LANES];
     let mut row = [[0; 64]; LANES];

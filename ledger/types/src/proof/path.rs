@@ -74,7 +74,7 @@ impl Proof {
         let Some(end) = &self.end else {
             return self.verify_empty(root);
         };
-        if !self.steps.windows(2).all(|pair| pair[0].depth < pair[1].depth) {
+        if !self.steps.array_windows().all(|[previous, next]| previous.depth < next.depth) {
             return Err(ProofError::Depths);
         }
         if self.steps.iter().any(|step| bit(&end.key, step.depth) != bit(key, step.depth)) {

@@ -13,7 +13,7 @@
 //! - [`console`] records the `console.log` messages of a simulated call.
 //! - [`code_size`] finds the size of a contract that exceeds the limit.
 //! - [`not_ready`] describes a node that cannot start yet.
-//! - [`refusals`] converts errors into RPC errors.
+//! - [`errors`] converts errors into RPC errors.
 //! - [`metrics`] and [`health`] collect the values for `/metrics`.
 //! - [`probes`] decides `/ready` and the probes below it.
 //! - [`peer_history`] records whether the node has ever had a peer.

@@ -106,7 +106,7 @@ impl StatusApi for NodeBackend {
             reorganisations: self
                 .rpc_backend
                 .mining()
-                .map_or_else(Vec::new, |rpc_backend| rpc_backend.recent_reorganisations(clock)),
+                .map_or_default(|rpc_backend| rpc_backend.recent_reorganisations(clock)),
             reach: Some(crate::discovery::reachability_view(&self.config.p2p, &self.network, &self.nat)),
             mempool,
             mining: self

@@ -53,9 +53,7 @@ impl FinalityProofs {
                 peers,
             )?;
         }
-        Ok(is_whole()
-            .then_some(())
-            .ok_or("the end of an epoch is lost, and no connected peer has sent it")?)
+        Ok(is_whole().ok_or("the end of an epoch is lost, and no connected peer has sent it")?)
     }
 
     /// Ensures that the finality certificate of an epoch's last block is stored in both the certificate log

@@ -141,7 +141,7 @@ impl Members {
             let running = self.children.iter_mut().map(|child| matches!(child.try_wait(), Ok(None)));
             let running = self.urls.iter().zip(running.collect::<Vec<_>>()).filter(|(_, runs)| *runs);
             let heights = running.map(|(url, _)| height(url)).collect::<Outcome<Vec<u64>>>();
-            if heights.is_ok_and(|heights| heights.windows(2).all(|pair| pair[0] == pair[1])) {
+            if heights.is_ok_and(|heights| heights.array_windows().all(|[previous, next]| previous == next)) {
                 break;
             }
             check_not_interrupted()?;

@@ -127,7 +127,7 @@ impl StepResult {
             .map_or("processor time per transfer: not available".to_owned(), Busy::to_string);
         let new_line = "\n                   ";
         let busy = busy.replace('\n', new_line);
-        let storage = self.storage.as_ref().map_or(String::new(), |work| format!("{new_line}{work}"));
+        let storage = self.storage.as_ref().map_or_default(|work| format!("{new_line}{work}"));
         format!(
             "{:>7}/s offered: {:>8.0}/s final, p50 {:.1} ms, p99 {:.1} ms; {} of {} counted in {} \
              blocks, {} twice, {} lost{untaken}\n                   a lone payment p50 {:.1} ms, \
@@ -334,7 +334,7 @@ pub(crate) fn check_nodes_agree(network: &Network, last: u64) -> Outcome<()> {
         let block: serde_json::Value = connection.call("synod_block", json!([last, false]))?;
         hashes.push(block["hash"].clone());
     }
-    if hashes.windows(2).any(|pair| pair[0] != pair[1]) {
+    if hashes.array_windows().any(|[previous, next]| previous != next) {
         return Err(Failure::failed(
             codes::BENCH,
             format!("the nodes hold different blocks at height {last}"),

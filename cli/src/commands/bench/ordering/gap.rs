@@ -84,8 +84,8 @@ pub(super) fn measure(mut members: Members, quorum: usize) -> Outcome<Gap> {
 /// Returns the longest interval between two successive responses that ends after `killed`.
 fn longest_gap_after(mut answers: Vec<Instant>, killed: Instant) -> Option<Duration> {
     answers.sort_unstable();
-    let gaps = answers.windows(2).filter(|pair| pair[1] > killed);
-    gaps.map(|pair| pair[1] - pair[0]).max()
+    let gaps = answers.array_windows().filter(|[_, end]| *end > killed);
+    gaps.map(|&[start, end]| end - start).max()
 }
 
 #[cfg(test)]

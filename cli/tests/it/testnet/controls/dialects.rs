@@ -140,7 +140,7 @@ fn long_mining_lets_other_calls_through_and_ends_when_its_client_leaves() {
 
     // While the mining goes on, a step lies between any two of these calls.
     until("the mining to end", || {
-        [(); 10].map(|()| chain.height()).windows(2).all(|pair| pair[0] == pair[1])
+        [(); 10].map(|()| chain.height()).array_windows().all(|[previous, next]| previous == next)
     });
     assert!(chain.height() < 100_000);
 }

@@ -355,7 +355,7 @@ impl Engine {
         };
         let unpaid = (0..self.jobs.len()).filter(|index| is_unsent(index) || has_failed(index));
         self.unknown_names = unpaid.filter(|index| self.has_unexplained_name(journal, *index)).collect();
-        if self.unknown_names.is_empty() { Ok(()) } else { Err(Stop::NameUsed) }
+        self.unknown_names.is_empty().ok_or(Stop::NameUsed)
     }
 
     /// Records what the user now wants: the requested content, in place of the `replaced` records.

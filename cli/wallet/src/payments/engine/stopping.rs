@@ -48,7 +48,7 @@ impl Engine {
 
     pub(super) fn stop_at_conflicts(&mut self, stop: Stop) -> Result<(), Stop> {
         self.conflicts.sort_unstable();
-        if self.conflicts.is_empty() { Ok(()) } else { Err(stop) }
+        self.conflicts.is_empty().ok_or(stop)
     }
 
     /// Returns the record of the request at `index`, unless that is a cancelled version of its name with other content.

@@ -167,8 +167,9 @@ impl Vocabulary {
                 return Some(fitting);
             }
             let field = form[index.saturating_sub(1)];
-            let named = words.windows(2).filter(|pair| pair[0] == field && fitting.contains(pair[1]));
-            let values: BTreeSet<&str> = named.map(|pair| pair[1]).collect();
+            let named =
+                words.array_windows().filter(|&&[name, value]| name == field && fitting.contains(value));
+            let values: BTreeSet<&str> = named.map(|&[_, value]| value).collect();
             if values.len() > form.iter().filter(|word| **word == field).count() {
                 return Some(values);
             }

@@ -272,7 +272,7 @@ impl Machine {
     }
 
     fn check_power(&self) -> Result<(), DiskError> {
-        if self.powered { Ok(()) } else { Err(DiskError::PowerLost) }
+        self.powered.ok_or(DiskError::PowerLost)
     }
 
     /// Counts an operation that modifies the disk, and cuts the power if the configured crash point has been
@@ -370,7 +370,7 @@ impl NameChange {
             NameChange::Rename { to, .. } => to,
             NameChange::RenameFolder { to, .. } => to.trim_end_matches('/'),
         };
-        name.rfind('/').map_or("", |slash| &name[..=slash])
+        name.rfind('/').map_or_default(|slash| &name[..=slash])
     }
 }
 

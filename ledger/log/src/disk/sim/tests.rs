@@ -39,7 +39,7 @@ fn s_d2_torn_writes_produce_every_kind_of_partial_result_across_seeds() {
         file.write_at(0, &[2; 2048]).unwrap();
         disk.power_cut(PowerCut::Tear, &mut Choices::new(seed));
         let bytes = disk.bytes("a").unwrap();
-        let changes = bytes.windows(2).filter(|pair| pair[0] != pair[1]).count();
+        let changes = bytes.array_windows().filter(|[previous, next]| previous != next).count();
         match (bytes[0], bytes[2047], changes) {
             (1, 1, 0) => lost += 1,
             (2, 2, 0) => kept += 1,

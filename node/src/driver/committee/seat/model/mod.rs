@@ -157,7 +157,7 @@ impl From<NodeError> for Failed {
 }
 
 fn ensure(holds: bool, otherwise: &str) -> Result<(), Failed> {
-    if holds { Ok(()) } else { Err(Failed::Violation(otherwise.to_owned())) }
+    holds.ok_or_else(|| Failed::Violation(otherwise.to_owned()))
 }
 
 struct World {
