@@ -226,26 +226,13 @@ impl Config {
         self.signer().map(Signer::index)
     }
 
-    /// Wraps a certificate in a message of the active protocol, to send to a lagging member.
+    /// Wraps a certificate in a message of the active protocol, to send to a follower or a lagging member.
     pub fn certified(&self, certificate: Certificate) -> Message {
         each!(Config: self, _config of P => P::wrap_message(CommitteeMessage::certified(certificate)))
     }
 }
 
 impl Message {
-    /// Wraps a finality certificate in a message that a member running the consensus protocol `ordering` can
-    /// read.
-    ///
-    /// The choice of message matters for releases before Fast Paxos. They accept a certificate only in a
-    /// message of their active protocol, and cannot decode the messages of newer protocols.
-    pub fn certified(ordering: &str, certificate: Certificate) -> Self {
-        match ordering {
-            Paxos::NAME => Self::Paxos(CommitteeMessage::certified(certificate)),
-            Zab::NAME => Self::Zab(CommitteeMessage::certified(certificate)),
-            _ => Self::Pbft(CommitteeMessage::certified(certificate)),
-        }
-    }
-
     /// Returns the block certificate if this is a `Certified` message.
     pub fn as_certified(&self) -> Option<&Certificate> {
         each!(Message: self, message => message.as_certified())
@@ -475,7 +462,6 @@ impl Protocol for Agreement {
 
 #[cfg(test)]
 mod tests {
-    use std::assert_matches;
     use std::collections::BTreeMap;
 
     use alloy_primitives::B256;
@@ -532,28 +518,21 @@ mod tests {
     /// protocol.
     #[test]
     fn only_valid_certificates_are_accepted_in_messages_of_another_protocol() {
+        let senders = ORDERINGS.map(|ordering| (ordering.0, learner_config_and_certificate(ordering).0));
         for ordering in ORDERINGS {
             let (config, certificate) = learner_config_and_certificate(ordering);
-            for (sender, _) in ORDERINGS {
-                let message = Message::certified(sender, certificate.clone());
+            for (sender, sender_config) in &senders {
+                let message = sender_config.certified(certificate.clone());
                 let checked = Agreement::check(&config, Peer(9), message).unwrap().into_inner();
                 assert_eq!(checked, config.certified(certificate.clone()), "{sender} to {ordering:?}");
             }
             let mut forged = certificate;
             forged.statement.height = Height(11);
-            assert!(Agreement::check(&config, Peer(9), Message::certified("zab", forged)).is_err());
+            let message = Message::Zab(CommitteeMessage::certified(forged));
+            assert!(Agreement::check(&config, Peer(9), message).is_err());
         }
         let (config, _) = learner_config_and_certificate(ORDERINGS[1]);
         let vote = Message::Zab(zab::Message::AskBody { digest: B256::ZERO });
         assert_eq!(Agreement::check(&config, Peer(1), vote).unwrap_err(), Fault::OtherProtocol);
-    }
-
-    /// Releases before Fast Paxos can decode only PBFT, Multi-Paxos and Zab messages, so certificates must be
-    /// sent in one of these.
-    #[test]
-    fn a_certificate_is_sent_in_a_message_type_that_old_releases_can_decode() {
-        let (_, certificate) = learner_config_and_certificate(ORDERINGS[3]);
-        assert_matches!(Message::certified("fast-paxos", certificate.clone()), Message::Pbft(_));
-        assert_matches!(Message::certified("zab", certificate), Message::Zab(_));
     }
 }

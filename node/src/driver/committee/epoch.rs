@@ -86,12 +86,10 @@ pub(crate) trait EpochHistory: Send + 'static {
     fn tip(&self) -> Height;
 }
 
-/// Provides what a peer in an earlier epoch needs. These calls read the disk.
+/// Provides what a peer in an earlier epoch needs. The call reads the disk.
 pub(in crate::driver) trait EarlierEpochs: EpochHistory {
     /// Returns the certificate of an epoch's last block.
     fn end_of(&self, epoch: Epoch) -> Option<Certificate>;
-    /// Returns the name of an epoch's consensus protocol.
-    fn ordering_of(&self, epoch: Epoch) -> Option<String>;
 }
 
 /// The history of epochs and their committees, read from this node's block log and certificates.
@@ -258,9 +256,5 @@ impl EarlierEpochs for StoredEpochs {
         let next = self.records().take_while(|record| record.epoch > epoch).last()?;
         let certificate = self.certificate_at(next.base)?;
         if next.epoch.0 == epoch.0.saturating_add(1) { Some(certificate) } else { None }
-    }
-
-    fn ordering_of(&self, epoch: Epoch) -> Option<String> {
-        self.record(epoch).map(|record| record.ordering)
     }
 }

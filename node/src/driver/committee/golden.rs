@@ -5,7 +5,7 @@ use serde_json::json;
 use synod_api::types::FollowerView;
 use synod_consensus_core::agreement::Message;
 use synod_consensus_core::committee::{
-    Attestation, Certificate, Evidence, SignedStatement, Stand, Succession,
+    Attestation, Certificate, CommitteeMessage, Evidence, SignedStatement, Stand, Succession,
 };
 use synod_ledger::execution::Proposal;
 use synod_ledger::snapshot::{Snapshots, make};
@@ -51,7 +51,7 @@ fn add_direct_messages(samples: &mut Samples) {
     let four = Four::new(1);
     let introduction = Introduction::new(&four.committee, &four.signers[2], PEER);
     samples.add("direct/Introduction", &DirectMessage::Introduction(introduction));
-    let message = Message::certified("pbft", certificate(0xb1));
+    let message = Message::Pbft(CommitteeMessage::certified(certificate(0xb1)));
     samples.add("direct/Ordering", &DirectMessage::Ordering { epoch: Epoch(2), message });
     samples.add("direct/Where", &DirectMessage::Where { epoch: Epoch(2), height: Height(3) });
     samples.add("direct/Waiting", &DirectMessage::Waiting(vec![Bytes::from_static(b"pay")]));

@@ -468,8 +468,7 @@ impl CommitteeWriter {
         let epoch = certificate.statement.position.epoch;
         let followers = self.network.peers().into_iter().map(|peer| peer.name);
         for peer in followers.filter(|peer| current.members.member(*peer).is_none()) {
-            let ordering = &current.committee().record().ordering;
-            let message = Message::certified(ordering, certificate.clone());
+            let message = current.config.certified(certificate.clone());
             send(&self.network, peer, Class::Vote, &DirectMessage::Ordering { epoch, message });
         }
     }

@@ -211,10 +211,6 @@ mod tests {
         fn end_of(&self, epoch: Epoch) -> Option<Certificate> {
             (epoch < self.epoch()).then(|| self.certificate((epoch.0 + 1) * EPOCH_LENGTH))
         }
-
-        fn ordering_of(&self, _: Epoch) -> Option<String> {
-            None
-        }
     }
 
     /// Returns the messages that `sender` receives after it has sent `first`, or `None` if the exchange does not

@@ -8,14 +8,13 @@ use std::thread::JoinHandle;
 use std::time::Instant;
 
 use crossbeam_channel::Receiver;
-use synod_consensus_core::agreement::Message;
 use synod_consensus_core::committee::Certificate;
 use synod_network::{Class, Network, PeerName};
 use synod_types::{Epoch, Height};
 
 use super::replies::{CatchUpReply, CatchUpResponder, OwnView};
 use super::{DirectMessage, send};
-use crate::driver::committee::epoch::{EarlierEpochs, EpochHistory, SharedEpoch, StoredEpochs};
+use crate::driver::committee::epoch::{EpochHistory, SharedEpoch, StoredEpochs};
 use crate::driver::stall::{self, Activity};
 
 /// The capacity of the thread's queue.
@@ -90,14 +89,10 @@ impl ReplyThread {
         }
     }
 
-    /// Wraps a certificate in the format of the consensus protocol that ran in the certificate's epoch, because the
-    /// peer may still be in that epoch and run an older release.
+    /// Wraps a certificate in a message of the current consensus protocol. A peer accepts it under any protocol.
     fn certificate_message(&self, certificate: Certificate) -> DirectMessage {
         let epoch = certificate.statement.position.epoch;
-        let current = self.shared_epoch.current();
-        let own = || current.committee().record().ordering.clone();
-        let ordering =
-            if epoch == current.epoch() { own() } else { self.epochs.ordering_of(epoch).unwrap_or_else(own) };
-        DirectMessage::Ordering { epoch, message: Message::certified(&ordering, certificate) }
+        let message = self.shared_epoch.current().config.certified(certificate);
+        DirectMessage::Ordering { epoch, message }
     }
 }
