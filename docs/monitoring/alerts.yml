@@ -34,9 +34,9 @@ groups:
           summary: "{{ $labels.member }} is absent, stalled, lagging or does not vote, as {{ $labels.instance }} sees it"
           description: "The committee tolerates fewer failures now. `synod doctor` says whether the member is down, cut off, stalled, lagging, or must rejoin."
 
-      # Members report their own heights, so lagging ones still count here. Older releases lack that metric.
+      # Members report their own heights, so lagging ones still count here.
       - alert: SynodQuorumLost
-        expr: (synod_members_voting + synod_members_lagging or synod_members_voting) < synod_members_quorum
+        expr: synod_members_voting + synod_members_lagging < synod_members_quorum
         for: 30s
         labels: {severity: critical}
         annotations:

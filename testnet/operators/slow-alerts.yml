@@ -45,8 +45,8 @@ tests:
       - expr: *firing
         eval_time: 2m
         exp_samples: []
-  # Node a is stalled, and its clock is wrong. Node b lacks a quorum only by self-reported heights, but nodes c and d
-  # really lack one. Node d runs release 0.6.0.
+  # Node a is stalled, and its clock is wrong. Node b lacks a quorum only by self-reported heights, but node c
+  # really lacks one.
   - interval: 1m
     input_series:
       - {series: 'synod_stalled_seconds{instance="a"}', values: 20+60x10}
@@ -59,8 +59,6 @@ tests:
       - {series: 'synod_members_voting{instance="c"}', values: 1x10}
       - {series: 'synod_members_lagging{instance="c"}', values: 1x10}
       - {series: 'synod_members_quorum{instance="c"}', values: 3x10}
-      - {series: 'synod_members_voting{instance="d"}', values: 2x10}
-      - {series: 'synod_members_quorum{instance="d"}', values: 3x10}
     promql_expr_test:
       - expr: *firing
         eval_time: 6m
@@ -68,4 +66,3 @@ tests:
           - {labels: '{alertname="SynodNodeStalled", instance="a"}', value: 1}
           - {labels: '{alertname="SynodClocksDiffer", instance="a"}', value: 1}
           - {labels: '{alertname="SynodQuorumLost", instance="c"}', value: 1}
-          - {labels: '{alertname="SynodQuorumLost", instance="d"}', value: 1}

@@ -29,9 +29,7 @@ impl Alert {
             Self::NodeNotReady => "synod_ready == 0",
             Self::NodeStalled => "synod_stalled_seconds > 0",
             Self::MemberMissing => "synod_member_voting == 0",
-            Self::QuorumLost => {
-                "(synod_members_voting + synod_members_lagging or synod_members_voting) < synod_members_quorum"
-            }
+            Self::QuorumLost => "synod_members_voting + synod_members_lagging < synod_members_quorum",
         }
     }
 
