@@ -78,7 +78,7 @@ pub struct Options {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chain_id: Option<u64>,
     /// The EVM hard fork, or `None` for the newest. Choosing Cancun also leaves newer features out of the
-    /// genesis, so that earlier Synod releases can run the network.
+    /// genesis.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fork: Option<ForkName>,
     /// The chain rule `code_bytes`: the maximum size of a contract's code. `None` means 24 KiB.

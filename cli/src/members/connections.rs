@@ -152,13 +152,13 @@ mod tests {
     }
 
     #[test]
-    fn disconnection_of_an_old_release_member_is_detected_only_from_other_members_reports() {
-        let mut old = [member(1, "oslo", None), member(2, "rome", None)];
-        old.iter_mut().for_each(|member| member.connected = true);
-        let [oslo, rome] = old;
+    fn disconnection_of_a_member_without_a_report_is_detected_only_from_other_members_reports() {
+        let mut unreported = [member(1, "oslo", None), member(2, "rome", None)];
+        unreported.iter_mut().for_each(|member| member.connected = true);
+        let [oslo, rome] = unreported;
         let mut view = committee(vec![member(0, "paris", Some(&[1, 2])), oslo, rome]);
         assert_eq!(disconnection_warnings(&view), Vec::<String>::new(), "nobody knows of oslo and rome");
         view.members[1].connected_to = Some(vec![0]);
-        assert_eq!(disconnection_warnings(&view).len(), 1, "oslo is upgraded, and does not reach rome");
+        assert_eq!(disconnection_warnings(&view).len(), 1, "oslo reports that it does not reach rome");
     }
 }

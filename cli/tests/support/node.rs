@@ -25,6 +25,7 @@ use synod_types::{
     Address, B256, BlockHash, Bytes, Commitment, Gas, Genesis, Header, Height, Transaction, TransactionId,
     U256, UnixMillis, VerifiedTransaction, codec,
 };
+use synod_wallet::text::date;
 
 /// The fault in the answer to one submission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,8 +66,8 @@ struct State {
     solution_refusals: Vec<&'static str>,
     template_refusals: Vec<&'static str>,
     is_isolated: bool,
-    /// The time that the node reports. Without one, the wallet uses its own clock.
-    clock: UnixMillis,
+    /// The time that the node reports. `None` means the present.
+    clock: Option<UnixMillis>,
     /// True if the node has one peer, whose heavier branch it has not fetched yet.
     is_reconnecting: bool,
     reorganisations: Vec<synod_api::types::ReorganisationView>,
@@ -90,8 +91,8 @@ impl FakeNode {
 
     /// From now on, the node reports a time that is `hours` after the present.
     pub fn set_clock_ahead(&self, hours: u64) {
-        let clock = UnixMillis(synod_wallet::text::date::now().0 + hours * 60 * 60 * 1_000);
-        self.with_state(|state| state.clock = clock);
+        let clock = UnixMillis(date::now().0 + hours * 60 * 60 * 1_000);
+        self.with_state(|state| state.clock = Some(clock));
     }
 
     /// From now on, the node reports that it has lost all its peers.
@@ -683,7 +684,7 @@ impl State {
             reason: None,
             concerns: Vec::new(),
             links: Vec::new(),
-            clock: self.clock,
+            clock: self.clock.unwrap_or_else(date::now),
         }
     }
 }

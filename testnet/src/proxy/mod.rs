@@ -115,9 +115,7 @@ pub enum Order {
 pub struct Answer {
     /// The directed network links that are cut, stalled or delayed, as `(from node, to node, effect)`.
     pub rules: Vec<(usize, usize, Rule)>,
-    /// All active faults. The list is empty if the proxy belongs to an older release that does not report
-    /// them.
-    #[serde(default)]
+    /// All active faults.
     pub faults: Vec<Fault>,
     /// The error message, if the command failed or took only partial effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -2,7 +2,6 @@
 //!
 //! Each member signs a list of the members that it is connected to, and the members relay these lists. A
 //! single node therefore knows every member's connections, even for members that it cannot reach directly.
-//! Members that run an older release send no list.
 
 use std::fmt;
 
@@ -146,7 +145,7 @@ impl fmt::Display for PeersReport {
                 None if member.state == State::NotHeard => "-".to_owned(),
                 // A report from the previous epoch is ignored, because member indexes change between epochs.
                 None if member.peer_id.is_some() => "has not reported its connections yet".to_owned(),
-                None => "has not reported its connections (a new member, or an older release)".to_owned(),
+                None => "has not reported its connections (a new member)".to_owned(),
             };
             let name = escape_line(&member.name);
             let version = escape_line(member.version.as_deref().unwrap_or("-"));

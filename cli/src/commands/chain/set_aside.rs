@@ -22,8 +22,7 @@ use crate::ownership::write_and_restore_owner;
 ///
 /// After a fast clock has been corrected, a proof-of-work node cannot mine until the time of its newest blocks has
 /// come. This command drops those blocks from the chain of the stopped node, as a reorganisation would. Their
-/// transactions return to the mempool, and their rewards are lost. Release 0.6.0 returns to the blocks if it runs in
-/// the directory afterwards.
+/// transactions return to the mempool, and their rewards are lost.
 ///
 /// Exit code 3 means that the blocks must stay, for example because most peers have said that this machine's clock
 /// is behind.

@@ -9,7 +9,7 @@ use synod_node::config::Size;
 /// The memory that a node needs beyond its cache under ordinary load, in bytes.
 const BEYOND_CACHE_BYTES: u64 = 1 << 30;
 
-/// Returns one warning for each group of nodes that need the same change. A node of release 0.6.0 causes none.
+/// Returns one warning for each group of nodes that need the same change.
 pub(super) fn warnings(witnesses: &[Witness]) -> Vec<String> {
     let mut names_by_change = BTreeMap::<(u64, String), Vec<&str>>::new();
     for witness in witnesses {

@@ -12,7 +12,7 @@ use crate::context::{Context, RespondingNode};
 /// The timeout for a node's response. The request makes the node read the file if it has changed.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Returns a warning for each problem. A node of release 0.6.0 reports none.
+/// Returns a warning for each problem.
 pub(super) fn warnings(context: &Context, answering: &RespondingNode, witnesses: &[Witness]) -> Vec<String> {
     // A node that hangs would cost another timeout.
     let any_hangs = witnesses.iter().any(|witness| matches!(witness.answer, Answer::Silence));

@@ -128,7 +128,6 @@ impl Doctor {
             stopping_concern(latest, codes::STALLED),
             stopping_concern(latest, codes::DISK_FULL),
             stopping_concern(latest, codes::JOURNAL_COPIED),
-            stopping_concern(latest, codes::CLOCK),
             of_wall_clock(latest, now),
         ];
         let diagnosis = ranked_problems.into_iter().flatten().next();
@@ -232,7 +231,6 @@ fn latest_status<'a>(witnesses: &'a [Witness], status: &'a StatusView) -> &'a St
 
 /// Returns the problem with this code, if the node reports that the problem stops it.
 fn stopping_concern(status: &StatusView, code: &str) -> Option<Concern> {
-    // Since release 0.6.0, the clocks of a node's peers cause only a warning.
     status.concerns.iter().find(|concern| concern.code == code && concern.stops).cloned()
 }
 

@@ -1,8 +1,8 @@
 //! `synod node --probe`: checks the readiness of the node that runs in a data directory.
 //!
 //! Another node or another program may listen at the configured address. A response therefore counts only if the
-//! directory is locked, and if the response states the instance id in the lock file, or none. Releases up to 0.6.0
-//! state none. The check needs neither a password nor a token.
+//! directory is locked, and if the response states the instance id in the lock file, or none. A node states none if
+//! it could not store its id, for example on a full disk. The check needs neither a password nor a token.
 //!
 //! A node with tokens gives its reason only to a caller that has one. The token never changes the verdict, so a token that
 //! cannot be read or sent safely causes only a warning.
@@ -56,11 +56,6 @@ pub(super) fn probe(context: &Context, config: &Config, kind: Option<ProbeKind>)
         }
         None => checked_get(&url)?,
     };
-    if kind.is_some() && head.starts_with("HTTP/1.1 404") {
-        let message = format!("the running node's release does not serve {path}");
-        return Err(Failure::failed(codes::OLD_RELEASE, message)
-            .hint("check with `synod doctor` that all members take part"));
-    }
     if body.trim() == WITHHELD_REASON {
         let hint = if reachable_address(web).ip().is_loopback() {
             "to see the reason, set --rpc-token-file or SYNOD_RPC_TOKEN_FILE to a file with a valid token, \

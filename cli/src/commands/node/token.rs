@@ -64,8 +64,7 @@ struct CreatedToken<'a> {
     token: Option<&'a str>,
     out: Option<&'a Path>,
     tokens_file: &'a Path,
-    /// True if the running node was not seen to require tokens after its first token. Releases up to 0.8.0 need a
-    /// restart for that.
+    /// True if the running node was not seen to require tokens after its first token.
     restart_needed: bool,
 }
 
@@ -169,8 +168,7 @@ impl Token {
         }
         if restart_needed {
             context.output.warning(format_args!(
-                "the node was not seen to demand a token at {}; if it runs release 0.8.0 or older, restart it, \
-                 because it admits everybody until then",
+                "the node was not seen to demand a token at {}; restart it if it still admits callers without one",
                 local_url(config.rpc.listen)
             ));
         }

@@ -1,8 +1,7 @@
 //! `synod testnet mine`: produces blocks on an idle test network.
 //!
 //! Committee members do not propose payloads without transactions, so each of these blocks contains a
-//! zero-value payment from a dev account to itself. The payment is an ordinary transaction, which members of
-//! every release accept.
+//! zero-value payment from a dev account to itself.
 
 use std::fmt;
 use std::time::{Duration, Instant};

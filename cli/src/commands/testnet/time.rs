@@ -9,7 +9,7 @@ use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_client::failure::{Failure, Outcome};
 use synod_testnet::network::Testnet;
-use synod_testnet::process::{TIMEOUT, running_pid};
+use synod_testnet::process::TIMEOUT;
 use synod_types::UnixMillis;
 use synod_wallet::text::date;
 
@@ -53,49 +53,31 @@ impl Time {
             )
             .hint("only the local test network's time can be moved: leave out --rpc and SYNOD_RPC"));
         }
-        // Nodes that do not respond are ignored, because they read the new time when they resume.
-        let first_below = |ahead_ms: u64| -> Outcome<Option<String>> {
-            let lags = |status: &StatusView| status.test_time.is_none_or(|time| time.ahead_ms < ahead_ms);
-            let mut node_statuses = responding_statuses(endpoints.nodes.clone(), context)?.into_iter();
-            Ok(node_statuses.find(|(_, status)| is_own(status) && lags(status)).map(|(node, _)| node.name))
-        };
-        let restart = "start the nodes again: synod testnet down && synod testnet up";
         if let Some(by) = self.by {
-            if let Some(name) = first_below(0)? {
-                let message = format!("{name} runs an earlier release, whose time cannot be moved");
-                return Err(Failure::failed(codes::OLD_RELEASE, message).hint(restart));
-            }
             testnet.advance(by).map_err(to_failure)?;
         }
         let ahead_ms = testnet.ahead().map_err(to_failure)?.as_millis() as u64;
+
+        // Nodes that do not respond are ignored, because they read the new time when they resume.
+        let lagging_node = || -> Outcome<Option<String>> {
+            let lags = |status: &StatusView| is_own(status) && status.ahead_ms() < ahead_ms;
+            let mut node_statuses = responding_statuses(endpoints.nodes.clone(), context)?.into_iter();
+            Ok(node_statuses.find(|(_, status)| lags(status)).map(|(node, _)| node.name))
+        };
         let begun = Instant::now();
         while self.by.is_some()
-            && let Some(name) = first_below(ahead_ms)?
+            && let Some(name) = lagging_node()?
         {
             if begun.elapsed() > TIMEOUT {
                 return Err(Failure::failed(
                     codes::TOO_SLOW,
                     format!("the time was moved, but {name} has not applied the change"),
                 )
-                .hint(restart));
+                .hint("start the nodes again: synod testnet down && synod testnet up"));
             }
             std::thread::sleep(Duration::from_millis(100));
         }
-        if self.by.is_some() {
-            let confirmed = Vec::from_iter(
-                responding_statuses(endpoints.nodes.clone(), context)?.into_iter().map(|(node, _)| node.name),
-            );
-            for node in endpoints
-                .nodes
-                .iter()
-                .filter(|node| running_pid(node).is_some() && !confirmed.contains(&node.name))
-            {
-                context.output.warning(format_args!(
-                    "{} did not confirm the new time; if it runs an earlier release, {restart}",
-                    node.name
-                ));
-            }
-        }
+
         let time = UnixMillis(date::now().0.saturating_add(ahead_ms));
         context.output.result(&TimeReport { time, ahead_ms });
         Ok(())

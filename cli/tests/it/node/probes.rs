@@ -123,7 +123,7 @@ fn a_responder_without_an_identity_passes_only_while_the_directory_is_locked() {
     let folder = net.0.path();
     std::fs::write(folder.join("node.toml"), "").unwrap();
     assert_eq!(probe_at(&net, folder, &web, &[]).code, 4);
-    // After a downgrade, the lock file still holds the id of the last newer node.
+    // If a node cannot store its id, the lock file still holds the id of an earlier node.
     std::fs::write(folder.join("lock"), "c0ffee").unwrap();
     assert_eq!(probe_at(&net, folder, &web, &[]).code, 4);
     let lock = std::fs::File::open(folder.join("lock")).unwrap();

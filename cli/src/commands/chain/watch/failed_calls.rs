@@ -37,7 +37,7 @@ const MAX_WAITING_PAGES: usize = 16;
 const MAX_PRINTED: usize = 1_000;
 /// How long new nodes may take for their first response, with which they begin to record.
 const FIRST_POLL_TIMEOUT: Duration = Duration::from_secs(5);
-/// The pause after a rejected poll, as by a node of an older release.
+/// The pause after a rejected poll, for example by a node that requires a token.
 const REJECTED_POLL_INTERVAL: Duration = Duration::from_secs(3);
 
 /// The threads that poll the nodes.

@@ -45,7 +45,6 @@ use super::signing::KeySigner;
 use super::store::Store;
 use crate::home::locks::{self, Claim, NonceLock};
 use crate::session::Session;
-use crate::text::date;
 
 /// The time without progress after which a wait ends, unless it only lacks a mined block.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -275,10 +274,9 @@ impl<'a> Payer<'a> {
         }
     }
 
-    /// Returns the node's clock when the command began. A node of an earlier release may not report it.
+    /// Returns the node's clock when the command began.
     pub(super) fn now(&self) -> UnixMillis {
-        let clock = self.session.status.clock;
-        if clock.0 > 0 { clock } else { date::now() }
+        self.session.status.clock
     }
 
     /// Records that the user has seen the results of these payments.
