@@ -8,9 +8,8 @@
 //!
 //! If there are two connections to one peer, [`connection_to_keep`] picks the connection to keep, and both
 //! sides make the same choice. The redundant connection stays open until the other side is certain to have
-//! the surviving connection. This is necessary because older releases send their gossip subscriptions only
-//! once, over the first connection. A side that lost its first connection before it had the second would
-//! forget them.
+//! the surviving connection. A side that lost its first connection before it had the second would treat the
+//! peer as disconnected.
 
 use super::config::{LearntPeer, NetworkLimits, REDIAL_MEMBER, REDIAL_RESERVED, Timeouts};
 use super::endpoint::Endpoint;

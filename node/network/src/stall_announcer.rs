@@ -63,7 +63,7 @@ enum Delivery {
     InFlight,
     /// The notice may or may not have arrived.
     Failed,
-    /// The peer has confirmed the notice, or its release does not support notices.
+    /// The peer has confirmed the notice, or has refused the protocol, so that a retry is useless.
     Done {
         notice: StallNotice,
         sent_at: Instant,

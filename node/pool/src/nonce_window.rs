@@ -1,6 +1,6 @@
 //! Keeps mempools with different per-sender limits consistent.
 //!
-//! Every node accepts a sender's next [`COMMON_WINDOW`] nonces. Earlier releases accept no more, and drop the
+//! Every node accepts a sender's next [`COMMON_WINDOW`] nonces. A node may accept no more, and drop the
 //! rest of a long queue. A leader cannot propose transactions that it dropped, and members that hold them
 //! would blame the leader for the delay.
 //!
@@ -13,7 +13,7 @@ use synod_types::{Address, UnixMillis, VerifiedTransaction};
 use super::Pool;
 
 /// Every mempool accepts at least this many nonces per sender, counted from the account's next nonce,
-/// regardless of the node's release and settings.
+/// regardless of the node's settings.
 pub const COMMON_WINDOW: u64 = 64;
 /// The delays before the two attempts to resend transactions that peers may have dropped because their nonces
 /// were too far ahead, in milliseconds. The delays start when a block brings those nonces within range. The

@@ -8,7 +8,7 @@ use synod_types::UnixMillis;
 
 use super::clock::Clock;
 
-/// Requests a peer's clock. Returns `None` if the peer does not respond, or if its release rejects the request.
+/// Requests a peer's clock. Returns `None` if the peer does not respond, or rejects the request.
 pub(super) async fn read(network: &Network, peer: PeerName, clock: Clock) -> Option<ClockReading> {
     let requested = clock.wall();
     let response = network.request_about(peer, Subject::Clock, Bytes::new()).await.ok()?;

@@ -88,8 +88,8 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// The default leader timeout, before any back-off. Older releases, which have no timeout setting, always
-    /// use this value.
+    /// The default leader timeout, before any back-off. It is also assumed while no member has reported its
+    /// own timeout.
     pub const USUAL_TIMEOUT_MS: u64 = 400;
     /// The lowest base timeout that a member may configure.
     pub const LEAST_TIMEOUT_MS: u64 = 100;

@@ -70,7 +70,7 @@ impl ProofOfWork {
             Some(PeerClock { ahead_seconds, wall_offset_ms: self.wall_offset_ms, is_reading: true });
     }
 
-    /// Infers the clock of a peer that offers no readings, such as release 0.5.0, from the latest timestamp of
+    /// Infers the clock of a peer that has provided no reading, from the latest timestamp of
     /// its own chain. The peer has accepted that block, so its clock is at most the future limit behind. An old
     /// timestamp says nothing about the peer's clock.
     pub(super) fn infer_clock(&mut self, peer: Peer, block_seconds: u32, cx: &Cx<'_>) {

@@ -10,8 +10,8 @@
 //! fetching the same headers twice (POW-19): a session skips the headers that other peers have sent, and ends
 //! once it brings nothing new.
 //!
-//! Only the number of requested bodies adapts to a slow link. Release 0.5.0 takes a short response of headers
-//! as the end of the chain, and its request has no field for a count.
+//! Only the number of requested bodies adapts to a slow link. A node takes a short response of headers
+//! as the end of the chain, and the request has no field for a count.
 
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{BlockHash, Height, mutant};

@@ -187,8 +187,8 @@ pub enum Message {
         /// The leader's epoch.
         epoch: ZabEpoch,
     },
-    /// The sender has accepted a later epoch. Only older releases send this message, because an election vote
-    /// carries the same information.
+    /// Never sent, because an election vote also says that the sender has accepted a later epoch. The variant
+    /// keeps its place, because the wire format numbers the variants.
     Refused {
         /// The rejected epoch.
         epoch: ZabEpoch,

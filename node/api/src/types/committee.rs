@@ -75,7 +75,7 @@ pub struct CandidateView {
     /// The chain height of the node that holds the key.
     pub height: Height,
     /// The incarnation (count of rejoins) that the committee must record for this key; with any other value
-    /// the node cannot vote. `None` if the node's release does not report it.
+    /// the node cannot vote. `None` if the node's vote journal does not record it.
     pub incarnation: Option<u32>,
     /// The node's current key, if `key` is meant to replace it. The node keeps voting with its current key
     /// while that key is in the committee.

@@ -1,6 +1,5 @@
-//! Fetches the data needed for a repair from peers, using messages that every release supports. The expected
-//! hashes are known, so a peer cannot supply false data. Peers may legitimately lack the data, so they are
-//! not penalised.
+//! Fetches the data needed for a repair from peers. The expected hashes are known, so a peer cannot supply
+//! false data. Peers may legitimately lack the data, so they are not penalised.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

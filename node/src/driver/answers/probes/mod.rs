@@ -151,7 +151,7 @@ fn find_poorly_connected_voter(voters: &[&MemberView], quorum: usize) -> Option<
 }
 
 /// Returns false only if both members report that they are not connected. The reports lag by a few seconds,
-/// and old releases send none.
+/// and a new epoch starts without any.
 fn are_linked(one: &MemberView, other: &MemberView) -> bool {
     let lists = |from: &MemberView, to: &MemberView| {
         from.connected_to.as_ref().is_none_or(|links| links.contains(&to.index))

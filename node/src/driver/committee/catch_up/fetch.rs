@@ -63,7 +63,7 @@ const FORK_NOTICE: Duration = Duration::from_secs(2);
 /// A node that lacks at most this many blocks requests them without their headers.
 const NEAR_BLOCKS: u64 = 64;
 /// Peers relay a certificate before they hold its block. Near the tip, such peers are queried again after each of
-/// these pauses, in milliseconds. The sum covers the 100 ms that a non-voting node of release 0.5.0 waits.
+/// these pauses, in milliseconds.
 const EARLY_RETRIES_MS: [u64; 8] = [1, 2, 4, 8, 16, 32, 64, 128];
 
 /// The state of the thread that fetches certified blocks from peers.

@@ -82,7 +82,7 @@ pub(in crate::driver) fn responses<'a>(
     peers: Vec<PeerName>,
     query: SyncRequest,
 ) -> impl Iterator<Item = (PeerName, Option<SyncResponse>)> + use<'a> {
-    // Release 0.8.0 would penalise a request that it cannot decode.
+    // This request has a protocol name of its own, which is part of the wire format.
     let subject = if query == SyncRequest::BaseSnapshot { Subject::Base } else { Subject::Sync };
     let query = Bytes::from(codec::encode(&query));
     let mut download = network.download(peers, subject, move |_| query.clone());

@@ -117,8 +117,8 @@ pub(crate) struct OpenedSeat {
 pub(in crate::driver) enum SeatOffer {
     /// The node has no vote journal for the key.
     None,
-    /// The node has a vote journal, but the journal's incarnation (rejoin count) is unknown. Older releases
-    /// do not report it.
+    /// The node has a vote journal, but the journal's incarnation (rejoin count) is unknown, because an older
+    /// release wrote the journal without metadata files.
     Unknown,
     /// The node would vote if the committee lists the key with this incarnation, the number of times that the
     /// member has rejoined.
