@@ -619,8 +619,8 @@ impl fmt::Display for SearchReport {
             write!(formatter, "; replay with --shrink instead of --trace to search for a shorter run")?;
         }
         for found in &report.violations {
-            let message = found.violation.as_ref().map_or_default(|violation| violation.message.as_str());
-            let oracle = found.violation.as_ref().map_or_default(|violation| violation.oracle.as_str());
+            let message = found.violation.as_ref().map_or("", |violation| violation.message.as_str());
+            let oracle = found.violation.as_ref().map_or("", |violation| violation.oracle.as_str());
             write!(formatter, "\n  {oracle}: {message}\n  replay: {}", found.command)?;
         }
         Ok(())

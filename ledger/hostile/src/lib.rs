@@ -52,7 +52,7 @@ pub fn seed_range(count: u64) -> std::ops::Range<u64> {
 /// # Panics
 /// Panics if the body panics.
 pub fn alone(path: &str, test: &str, body: impl FnOnce()) {
-    let within = path.split_once("::").map_or_default(|(_, module)| module);
+    let within = path.split_once("::").map_or("", |(_, module)| module);
     let name = if within.is_empty() { test.to_owned() } else { format!("{within}::{test}") };
     if rerun_unless_in_own_process(&name) {
         body();

@@ -1,6 +1,8 @@
 //! Test fixtures shared by several crates: transactions signed by numbered senders, and an in-memory account
 //! table.
 
+#![allow(clippy::unwrap_used)]
+
 use std::collections::BTreeMap;
 
 use synod_types::transaction::Chain;

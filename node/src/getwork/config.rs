@@ -107,7 +107,7 @@ mod tests {
     #[test]
     fn the_error_for_weak_or_invalid_credentials_names_the_setting() {
         let problem = |user: &str, password: &str, testnet| {
-            config(user, password).problem(testnet).map_or_default(|(key, _)| key)
+            config(user, password).problem(testnet).map_or("", |(key, _)| key)
         };
         assert_eq!(problem("synod", "synod", None), "");
         assert_eq!(problem("synod", "synod", Some(true)), "");

@@ -248,7 +248,7 @@ fn hardhat_pause_ms(request: &Request<'_>, is_hardhat: bool) -> Outcome<RangeInc
 const NO_FORKING: &str = "a committee cannot fork another chain";
 
 fn reason_for_refusal(method: &str) -> &'static str {
-    match method.split_once('_').map_or_default(|(_, action)| action) {
+    match method.split_once('_').map_or("", |(_, action)| action) {
         "impersonateAccount" | "stopImpersonatingAccount" | "autoImpersonateAccount" => {
             "the committee accepts only transactions that their sender has signed"
         }

@@ -171,7 +171,7 @@ impl Statement {
     /// Returns the value of the field `name` in this signed consensus message, or an empty string if it has
     /// no such field.
     fn value(&self, name: &str) -> &str {
-        self.fields.iter().find(|(known, _)| known == name).map_or_default(|(_, value)| value)
+        self.fields.iter().find(|(known, _)| known == name).map_or("", |(_, value)| value)
     }
 }
 

@@ -64,7 +64,7 @@ impl<'a> Declaration<'a> {
             name,
             inputs: parse_parameters(inputs)?,
             outputs: parse_parameters(outputs)?,
-            mutability: mutability.map_or_default(|(_, whole)| whole),
+            mutability: mutability.map_or("", |(_, whole)| whole),
         })
     }
 

@@ -152,12 +152,12 @@ impl<'a> Book<'a> {
 
     /// Returns the wallet's note for the payment behind a history entry, or an empty string.
     pub fn note(&self, item: &HistoryItem) -> &str {
-        item.id.and_then(|id| self.annotations.get(&id)).map_or_default(|annotation| &annotation.note)
+        item.id.and_then(|id| self.annotations.get(&id)).map_or("", |annotation| &annotation.note)
     }
 
     /// Returns the run that has made the payment behind a history entry, or an empty string.
     pub(super) fn run(&self, item: &HistoryItem) -> &str {
-        item.id.and_then(|id| self.annotations.get(&id)).map_or_default(|annotation| &annotation.run)
+        item.id.and_then(|id| self.annotations.get(&id)).map_or("", |annotation| &annotation.run)
     }
 
     /// Returns what a payment list has called the recipient of a history entry. A token transfer's transaction goes to

@@ -321,7 +321,7 @@ fn format_row(book: &Book<'_>, row: &Row, time: UnixMillis, base: u64, mark: Mar
         Cell::Number(&format_syn(row.fee)),
         Cell::Number(&row.balance.map(|balance| decimal(balance, places)).unwrap_or_default()),
         Cell::Text(note),
-        Cell::Text(item.map_or_default(|item| book.run(item))),
+        Cell::Text(item.map_or("", |item| book.run(item))),
     ];
     Ok(format_csv_row(cells, mark))
 }

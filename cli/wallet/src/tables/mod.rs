@@ -189,7 +189,7 @@ impl<'a> Reader<'a> {
                 rows_without_asset.push(number);
             }
             let [note, name] = [layout.note, layout.name]
-                .map(|column| column.map_or_default(|column| record.cell(column)).to_owned());
+                .map(|column| column.map_or("", |column| record.cell(column)).to_owned());
             let others = layout
                 .other_cells(&record)
                 .filter(|(column, _, cell)| !cell.is_empty() && !counters.contains(column));

@@ -1,5 +1,7 @@
 //! A test harness that drives a single committee member step by step. Each protocol adds its own helper
 //! methods in its `stage` module.
+
+#![allow(clippy::unwrap_used)]
 #![cfg_attr(not(test), allow(dead_code))]
 
 use std::sync::Arc;

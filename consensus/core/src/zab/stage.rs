@@ -1,4 +1,6 @@
 //! A test harness that drives a single Zab member step by step.
+
+#![allow(clippy::unwrap_used)]
 #![cfg_attr(not(test), allow(dead_code))]
 
 use synod_types::Slot;

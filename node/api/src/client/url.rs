@@ -223,7 +223,7 @@ impl Url {
 
     /// Returns the host, without the port and without IPv6 brackets.
     fn host(&self) -> &str {
-        self.authority.rsplit_once(':').map_or_default(|(host, _)| host).trim_matches(['[', ']'])
+        self.authority.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']'])
     }
 
     /// Returns the headers that every request carries: `Host`, and `Authorization` if there are credentials.

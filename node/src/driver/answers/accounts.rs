@@ -10,7 +10,7 @@ use synod_ledger::state::StateRead;
 use synod_types::{Address, Epoch, codec};
 
 use super::backend::NodeBackend;
-use super::refusals;
+use super::errors;
 use crate::rpc::backend::{AccountApi, CommitteeApi};
 
 /// How long an RPC request waits for the ledger's thread, or for a block's certificate.

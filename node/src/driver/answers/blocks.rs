@@ -11,7 +11,7 @@ use synod_types::{Block, BlockHash, Height};
 use tokio::sync::watch;
 
 use super::backend::NodeBackend;
-use super::refusals;
+use super::errors;
 use crate::driver::views;
 use crate::rpc::backend::{BlockApi, Tips, lowest_stored_height, pruned_block_error};
 use crate::rpc::changes::chain_changed_error;

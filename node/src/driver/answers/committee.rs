@@ -11,7 +11,7 @@ use synod_ledger::state::StateRead;
 use synod_types::{Address, Bytes, Epoch, Height};
 
 use super::backend::NodeBackend;
-use super::refusals;
+use super::errors;
 use crate::driver::committee::CommitteeBackend;
 use crate::rpc::backend::{CommitteeApi, ResponseFuture};
 

@@ -17,8 +17,8 @@ use synod_vm::{Estimate, Execution, Halt, Host, InvalidTransaction, Status, Tran
 
 use super::backend::NodeBackend;
 use super::console::ConsoleTracer;
+use super::errors;
 use super::gas_ceiling::GasCeiling;
-use super::refusals;
 use crate::rpc::backend::{ContractApi, PendingApi, Simulation, pruned_block_error};
 use crate::rpc::query_limits::{EVENT_BYTES, EVENT_LOGS, MEMORY_BYTES, TIME};
 

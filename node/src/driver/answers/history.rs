@@ -12,7 +12,7 @@ use synod_ledger::used_nonces::{Continuation, SearchError, UsedNonce};
 use synod_types::{Address, BlockHash, Height, U256, UnixMillis};
 
 use super::backend::NodeBackend;
-use super::refusals;
+use super::errors;
 use crate::driver::views;
 use crate::rpc::backend::HistoryApi;
 use crate::rpc::changes::chain_changed_error;

@@ -11,20 +11,21 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use synod_api::diagnosis::hash_split_height;
 
+use super::backend::NodeBackend;
 use crate::getwork::server::Figures;
 use crate::rpc::backend::StatusApi;
 use crate::web::openmetrics::{gauge, gauges};
 
 /// A Prometheus collector that reads the node's status at every scrape.
-pub(in crate::driver) struct NodeFigures<B>(pub(in crate::driver) Arc<B>);
+pub(in crate::driver) struct NodeFigures(pub(in crate::driver) Arc<NodeBackend>);
 
-impl<B> fmt::Debug for NodeFigures<B> {
+impl fmt::Debug for NodeFigures {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("NodeFigures")
     }
 }
 
-impl<B: Backend> Collector for NodeFigures<B> {
+impl Collector for NodeFigures {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
         let status = self.0.status();
         let mut gauge = |name, help, value| gauge(&mut encoder, name, help, value);

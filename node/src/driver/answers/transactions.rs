@@ -10,7 +10,7 @@ use synod_types::{Address, Block, Transaction, TransactionId};
 use tokio::sync::broadcast;
 
 use super::backend::NodeBackend;
-use super::refusals;
+use super::errors;
 use crate::driver::intake::{AcceptedSubmission, SubmitError};
 use crate::driver::views;
 use crate::rpc::backend::{Pending, ResponseFuture, TransactionApi, pruned_block_error};

@@ -370,7 +370,7 @@ impl NameChange {
             NameChange::Rename { to, .. } => to,
             NameChange::RenameFolder { to, .. } => to.trim_end_matches('/'),
         };
-        name.rfind('/').map_or_default(|slash| &name[..=slash])
+        name.rfind('/').map_or("", |slash| &name[..=slash])
     }
 }
 
