@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde::Serializer;
 use synod_node::config::Span;
 
-const HOUR: Duration = Duration::from_secs(3_600);
-const YEAR: Duration = Duration::from_secs(365 * 86_400);
+const HOUR: Duration = Duration::from_hours(1);
+const YEAR: Duration = Duration::from_hours(8760);
 
 /// Parses a duration such as `500ms`, `30s`, `30`, `1.5 min` or `1h30m`, with millisecond precision.
 pub(crate) fn parse_any(text: &str) -> Result<Duration, String> {

@@ -201,7 +201,7 @@ pub(crate) fn warn_of_new_reorganisations(node: &Node, status: &StatusView, home
 
 /// Returns the wallet's payments that a reorganisation dropped. The wallet records that the user is told of them.
 pub(crate) fn dropped_payments(node: &Node, dropped: &ReorganisationView) -> Vec<DroppedPayment> {
-    Home::locate().map(|home| find_and_record(&home.wallet(), node, dropped)).unwrap_or_default()
+    Home::locate().map_or_default(|home| find_and_record(&home.wallet(), node, dropped))
 }
 
 pub(crate) fn describe_dropped_payment(payment: &DroppedPayment) -> String {

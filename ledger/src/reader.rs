@@ -360,7 +360,7 @@ impl<H: BlockHistory> Reader<H> {
     fn candidate_heights_of(&self, hash: &BlockHash) -> Vec<Height> {
         let mut heights = match self.recent_block(hash) {
             Some(block) => vec![block.height()],
-            None => self.index().map(|index| index.candidate_heights_of(hash)).unwrap_or_default(),
+            None => self.index().map_or_default(|index| index.candidate_heights_of(hash)),
         };
         heights.retain(|height| !self.is_pruned(*height));
         heights

@@ -114,7 +114,7 @@ mod tests {
     #[tokio::test]
     async fn a_repeated_job_ends_when_its_future_is_dropped() {
         let (runs, ran) = bounded(1);
-        let repeating = tokio::spawn(repeat(Duration::from_secs(3_600), move || {
+        let repeating = tokio::spawn(repeat(Duration::from_hours(1), move || {
             runs.send(()).unwrap();
             ControlFlow::Continue(())
         }));

@@ -24,7 +24,7 @@ use crate::process_table::is_zombie;
 pub use crate::process_table::{ThreadTime, cpu_time, is_paused, peak_memory, resident_memory, thread_times};
 
 /// The timeout for a node to become ready or to stop.
-pub const TIMEOUT: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_mins(1);
 /// The timeout for a running node to respond to a status or health request.
 pub const ANSWER: Duration = Duration::from_millis(2_500);
 /// The time for which a killed process may still hold its data directory's lock.

@@ -183,7 +183,7 @@ impl Client {
     /// ```
     /// # use synod_client::*;
     /// # fn example(client: Client, shop: Address) -> Result<(), Failure> {
-    /// let timeout = std::time::Duration::from_secs(60);
+    /// let timeout = std::time::Duration::from_mins(1);
     /// for payment in client.wait_for_payments(shop, Height(0), timeout)? {
     ///     println!("{} paid {} wei", payment.from, payment.amount);
     /// }

@@ -118,7 +118,7 @@ fn parse_rpc_address(text: &str) -> Outcome<Located> {
 pub(crate) fn locate_named(text: &str, home: &Home, access: &Access) -> Outcome<(String, Located)> {
     let full =
         if text.bytes().all(|byte| byte.is_ascii_digit()) { format!("node{text}") } else { text.to_owned() };
-    let nodes = read_testnet_endpoints(home)?.map(|endpoints| endpoints.nodes).unwrap_or_default();
+    let nodes = read_testnet_endpoints(home)?.map_or_default(|endpoints| endpoints.nodes);
     if let Some(node) = nodes.iter().find(|node| node.name == full) {
         let url =
             Url::parse(&node.rpc).map_err(|problem| damaged_endpoints_failure(home, &problem.to_string()))?;

@@ -559,7 +559,7 @@ impl fmt::Display for SeedReport {
             report.events,
             report.virtual_ms / 1000,
             count(report.blocks, "block"),
-            healed.map(|height| format!("; the faults ended at block {height}")).unwrap_or_default()
+            healed.map_or_default(|height| format!("; the faults ended at block {height}"))
         )?;
         let coverage: Vec<String> =
             report.coverage.iter().map(|(name, count)| format!("{name} {count}")).collect();

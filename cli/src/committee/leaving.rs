@@ -114,7 +114,7 @@ fn warn_if_node_is_unknown(context: &Context, member: &MemberView, listed: &[Lis
 fn is_next_key_of_same_node(current: &CurrentCommittee, member: &MemberView, key: PublicKey) -> bool {
     let begun = Instant::now();
     loop {
-        let candidates = current.session.node.readiness().map(|view| view.candidates).unwrap_or_default();
+        let candidates = current.session.node.readiness().map_or_default(|view| view.candidates);
         if let Some(holder) = candidates.iter().find(|candidate| candidate.key == key) {
             return holder.replaces == Some(member.key);
         }

@@ -85,7 +85,7 @@ impl Emitter {
 
     /// Returns the origin of each event of a receipt. The trace counts only where it agrees with the receipt.
     pub(crate) fn of_receipt(logs: &[LogView], trace: Option<&TraceView>) -> Vec<Self> {
-        let mut traced = trace.map(Self::of_trace).unwrap_or_default().into_iter();
+        let mut traced = trace.map_or_default(Self::of_trace).into_iter();
         let emitter = |log: &LogView| match traced.next() {
             Some((traced_log, emitter)) if traced_log == log && emitter.contract.address == log.address => {
                 emitter

@@ -69,7 +69,7 @@ pub(super) fn template(command: &Command, path: &str, width: usize) -> Option<St
         text.push_str(&format!("{header}{heading}:{header:#}\n"));
         for name in *names {
             let about = command.find_subcommand(name).and_then(Command::get_about);
-            let about = about.map(ToString::to_string).unwrap_or_default();
+            let about = about.map_or_default(ToString::to_string);
             let lines = wrap::fill(
                 &wrap::split_unquoted_spaces(&about, "`"),
                 width.saturating_sub(indentation.len()),

@@ -94,7 +94,7 @@ fn arrange_command(
     let body = groups::template(&command, path, width).unwrap_or_else(|| "{all-args}".to_owned());
     let mut template = format!("{INTRODUCTION}{body}{{after-help}}");
     // clap would wrap the examples like prose, but it leaves the template as it is.
-    let after_help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    let after_help = command.get_after_help().map_or_default(ToString::to_string);
     if let Some((heading, listed)) = after_help.split_once("\n  ") {
         template = format!("{template}\n{}", examples::wrap_command_lines(&format!("  {listed}"), width));
         command = command.after_help(heading.to_owned());
@@ -106,7 +106,7 @@ fn arrange_command(
 fn list_entry(command: &Command) -> Command {
     // clap accepts only a static name. The process ends once the help is printed.
     Command::new(&*command.get_name().to_owned().leak())
-        .about(command.get_about().map(make_code_spans_unbreakable).unwrap_or_default())
+        .about(command.get_about().map_or_default(make_code_spans_unbreakable))
         .display_order(command.get_display_order())
         .hide(command.is_hide_set())
 }

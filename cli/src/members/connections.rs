@@ -121,7 +121,7 @@ mod tests {
             asked += 1;
             Ok(view(if asked < 3 { &[0] } else { &[0, 1] }))
         };
-        let minute = Duration::from_secs(60);
+        let minute = Duration::from_mins(1);
         assert_eq!(lasting_disconnection_warnings(connecting, minute, Duration::ZERO), Ok(Vec::new()));
         let apart =
             lasting_disconnection_warnings(|| Ok(view(&[0])), Duration::ZERO, Duration::ZERO).unwrap();
@@ -146,7 +146,7 @@ mod tests {
                 member(2, "rome", others),
             ]))
         };
-        let minute = Duration::from_secs(60);
+        let minute = Duration::from_mins(1);
         assert_eq!(lasting_disconnection_warnings(reporting, minute, minute), Ok(Vec::new()));
         assert_eq!(asked, 4, "it asks until all have reported, and are connected");
     }

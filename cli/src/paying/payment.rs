@@ -347,10 +347,8 @@ impl<'a> Payment<'a> {
             );
         }
         if self.framing == Framing::Past && view.receipt.is_some() {
-            let time = view
-                .block_time
-                .map(|time| format!(" on {} UTC", date::format_to_minute(time)))
-                .unwrap_or_default();
+            let time =
+                view.block_time.map_or_default(|time| format!(" on {} UTC", date::format_to_minute(time)));
             self.warn(format!(
                 "this transaction was already executed{time}, and this command only shows its receipt; a \
                  separate payment needs a new nonce"
@@ -558,10 +556,8 @@ impl fmt::Display for Paid {
             }
         }
         if self.already_executed {
-            let time = self
-                .executed_at
-                .map(|time| format!("{} UTC, ", date::format_to_minute(time)))
-                .unwrap_or_default();
+            let time =
+                self.executed_at.map_or_default(|time| format!("{} UTC, ", date::format_to_minute(time)));
             writeln!(formatter, "  executed {time}before this command")?;
         }
         if let (Some(Wei(fee)), Some(gas)) = (self.fee, self.gas_used) {

@@ -240,7 +240,6 @@ pub(crate) fn keystore_failure(error: &KeystoreError) -> Failure {
 
 #[cfg(test)]
 mod tests {
-    use std::assert_matches;
 
     use super::*;
 
@@ -275,7 +274,7 @@ mod tests {
             format!("warning: anybody who sees the seed can spend all the money\n{}\n", "a1".repeat(32));
         let read = parse_secret(&shown, Choice { kind: None, index: 0 });
         let native = key_of(&[0xA1; 32], Kind::Native).unwrap().address();
-        assert_matches!(read, Ok(Secret::Either(key, Some(_))) if key.address() == native);
+        assert!(matches!(read, Ok(Secret::Either(key, Some(_))) if key.address() == native));
     }
 
     /// A secret arrives in parts when it is typed line by line or pasted over a slow connection.

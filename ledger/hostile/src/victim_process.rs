@@ -15,7 +15,7 @@ const MARK: &str = "SYNOD_HOSTILE_VICTIM";
 const AT: &str = "victim at ";
 /// The startup timeout of the child process that receives the hostile input (the victim). It is about 100
 /// times the usual startup time.
-const START: Duration = Duration::from_secs(60);
+const START: Duration = Duration::from_mins(1);
 
 /// A handle to the child process that a test sends hostile input to (the victim). Dropping the handle kills
 /// the process, even if the test panics.

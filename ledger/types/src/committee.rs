@@ -364,7 +364,7 @@ impl CommitteeChange {
 
     /// Returns the change's rule amendments, or an empty list if this release cannot parse them all.
     pub fn amendments(&self) -> Vec<Amendment> {
-        self.terms().map(|terms| terms.amendments).unwrap_or_default()
+        self.terms().map_or_default(|terms| terms.amendments)
     }
 
     /// Returns the epoch record that results if the block at height `base` executes this change, without

@@ -129,7 +129,7 @@ mod tests {
         let mut pace = Pace::new();
         run(&mut pace, 40_000_000, Share::FULL, 50);
         let before = pace.chunk;
-        pace.record_chunk(before, Duration::from_secs(3600), Share::FULL);
+        pace.record_chunk(before, Duration::from_hours(1), Share::FULL);
         assert_eq!(pace.chunk, before / 2);
     }
 

@@ -387,7 +387,7 @@ mod tests {
     fn zero_or_too_many_threads_are_rejected() {
         for threads in [0, MOST_THREADS + 1] {
             let settings = Settings { kernel: Kernel::best(), threads, polite: false, share: Share::FULL };
-            assert_matches!(Miner::start(settings, |_| ()), Err(MinerError::Threads(n)) if n == threads);
+            assert_matches!(Miner::start(settings, |_| ()).err(), Some(MinerError::Threads(n)) if n == threads);
         }
     }
 }

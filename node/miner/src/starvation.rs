@@ -108,7 +108,7 @@ mod tests {
         assert_eq!(miner.mine(20, 0), None);
         miner.activity.wants_idle_time = true;
         assert_eq!(miner.mine(2, POSSIBLE_RATE), None);
-        miner.activity.at += Duration::from_secs(600);
+        miner.activity.at += Duration::from_mins(10);
         assert_eq!(miner.mine(1, POSSIBLE_RATE), None);
     }
 }

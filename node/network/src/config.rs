@@ -196,17 +196,17 @@ impl Timeouts {
     const PUBLIC: Self = Self {
         first_heartbeat: Duration::from_millis(500),
         heartbeat: Duration::from_millis(700),
-        prune: Duration::from_secs(60),
+        prune: Duration::from_mins(1),
         connect: Duration::from_secs(10),
         hello: Duration::from_secs(10),
         alive: Duration::from_secs(2),
         dead: Duration::from_secs(10),
         stalled: Duration::from_secs(30),
         subscriptions: Duration::from_secs(1),
-        without_gossip: Duration::from_secs(60),
+        without_gossip: Duration::from_mins(1),
         redial_first: Duration::from_millis(250),
         redial_cap: Duration::from_secs(30),
-        ban: Duration::from_secs(60),
+        ban: Duration::from_mins(1),
         simultaneous: Duration::from_secs(5),
     };
 

@@ -15,7 +15,7 @@ use crate::frame::Hello;
 use crate::{AdmissionPolicy, PeerName, handshake};
 
 /// The timeout for each frame. It is never reached, because all bytes are ready.
-const TIME_LIMIT: Duration = Duration::from_secs(60);
+const TIME_LIMIT: Duration = Duration::from_mins(1);
 
 /// The result of opening a direct stream.
 #[derive(Debug)]

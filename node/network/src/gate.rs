@@ -47,7 +47,7 @@ const PACE: (u32, u32) = (32, 2);
 /// The maximum number of subnets with their own rate limiter. Further subnets share a single limiter.
 const PACED: usize = 4096;
 /// The minimum interval between two log warnings about peers that were rejected for the same reason.
-const WARNING_PAUSE: Duration = Duration::from_secs(60);
+const WARNING_PAUSE: Duration = Duration::from_mins(1);
 
 /// The reason why a connection is rejected.
 #[derive(Debug, thiserror::Error)]
@@ -417,7 +417,7 @@ mod tests {
         assert!(gate.admit(peer, id(4)).is_ok());
 
         let villain = PeerId::random();
-        gate.ban(villain, Instant::now() + Duration::from_secs(60));
+        gate.ban(villain, Instant::now() + Duration::from_mins(1));
         assert_matches!(gate.admit(villain, id(5)).unwrap_err().downcast(), Ok(DenialReason::Banned));
     }
 

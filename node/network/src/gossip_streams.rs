@@ -20,7 +20,7 @@ use tokio::sync::mpsc;
 use super::name::PeerName;
 
 /// The minimum interval between two reconnections to one peer.
-const INTERVAL: Duration = Duration::from_secs(60);
+const INTERVAL: Duration = Duration::from_mins(1);
 /// The start of gossipsub's protocol names.
 const GOSSIP_PROTOCOL: &[u8] = b"/meshsub/";
 /// Each side names a stream's protocol within this many bytes. Anything that begins later is data.

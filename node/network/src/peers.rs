@@ -612,7 +612,7 @@ mod tests {
         let other = PeerName::from_bytes([3; 32]);
         let mut peers = table(&[PeerAddress::new(LARGE, place(9))]);
         assert_eq!(peers.replace_learnt_members(vec![member(LARGE, 7), member(other, 8)]), [(other, true)]);
-        let later = Instant::now() + Duration::from_secs(60);
+        let later = Instant::now() + Duration::from_mins(1);
         let configured = Due { name: LARGE, endpoints: vec![place(9)], source: Source::Configuration };
         let learnt = Due { name: other, endpoints: vec![place(8)], source };
         assert_eq!(peers.take_due(later), [configured, learnt]);
@@ -634,7 +634,7 @@ mod tests {
         let mut peers = table(&[PeerAddress::new(LARGE, place(9))]);
         peers.replace_learnt_members(vec![member(7)]);
         let dialled = |peers: &mut Peers| {
-            let due = peers.take_due(Instant::now() + Duration::from_secs(600));
+            let due = peers.take_due(Instant::now() + Duration::from_mins(10));
             peers.dial_failed(&LARGE);
             due[0].endpoints.clone()
         };

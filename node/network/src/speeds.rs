@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crate::PeerName;
 
 /// How long a measurement counts.
-const LIFETIME: Duration = Duration::from_secs(120);
+const LIFETIME: Duration = Duration::from_mins(2);
 /// The maximum number of measurements, which is far more than a node has peers.
 const CAPACITY: usize = 1024;
 /// The rate assumed for a peer without a measurement, in bytes per second. Such a peer is tried after the

@@ -212,7 +212,7 @@ impl ChainVerifier {
 
     /// Verifies the signatures of the deferred certificates in parallel.
     pub(super) fn check_deferred(&mut self) -> Result<(), ArchiveError> {
-        let deferred = self.deferred.as_mut().map(std::mem::take).unwrap_or_default();
+        let deferred = self.deferred.as_mut().map_or_default(std::mem::take);
         let check = |(committee, certificate): &(Committee, Certificate)| {
             certificate
                 .verify(committee)

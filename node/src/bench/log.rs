@@ -38,7 +38,7 @@ const MOST_SLOTS: usize = 8;
 /// synced to disk.
 const MAX_SYNC_DELAY: Duration = Duration::from_millis(10);
 /// An effectively infinite timeout, used while there is nothing to sync.
-const LONG: Duration = Duration::from_secs(3_600);
+const LONG: Duration = Duration::from_hours(1);
 /// A special value of a log entry's length field, which marks a gap in the log. It is followed by the number
 /// of consensus decisions that this node missed while it lagged behind.
 const SKIPPED: u32 = u32::MAX;

@@ -60,7 +60,7 @@ impl BenchWiring<'_> {
         validator: Option<&SecretKey>,
         events: NetworkEvents,
     ) -> Result<(RpcParts, Vec<JoinHandle<()>>), NodeError> {
-        let keys = validator.cloned().map(OwnKeys::of).unwrap_or_default();
+        let keys = validator.cloned().map_or_default(OwnKeys::of);
         let OpenedSeat { journal, records, signer, .. } =
             OwnSeat::new(self.config.folder.clone(), self.config.storage.sync, keys)
                 .enter_epoch(&committee, Height(0))?;

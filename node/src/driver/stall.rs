@@ -46,7 +46,7 @@ impl Activity {
             Self::Idle => Duration::MAX,
             Self::Disk => Duration::from_secs(15),
             Self::Step => Duration::from_secs(30),
-            Self::Execution => Duration::from_secs(600),
+            Self::Execution => Duration::from_mins(10),
         }
     }
 }
@@ -318,7 +318,7 @@ mod tests {
         for name in [ORDERING_THREAD, EXECUTION_THREAD, WIRE_THREAD] {
             let detector = StallDetector::default();
             with_stuck_thread("submissions", Activity::Disk, |first| {
-                detector.sample(&[first], Duration::from_secs(60));
+                detector.sample(&[first], Duration::from_mins(1));
                 assert!(!detector.blocks_consensus());
                 with_stuck_thread(name, Activity::Disk, |second| {
                     detector.sample(&[first, second], Duration::from_secs(16));
@@ -343,7 +343,7 @@ mod tests {
     #[test]
     fn the_threads_of_another_node_in_the_process_are_ignored() {
         let detector = StallDetector::default();
-        run_as_activity(Activity::Disk, || detector.sample(&[], Duration::from_secs(3_600)));
+        run_as_activity(Activity::Disk, || detector.sample(&[], Duration::from_hours(1)));
         assert_eq!(detector.current(), None);
     }
 }

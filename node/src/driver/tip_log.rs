@@ -7,7 +7,7 @@ use synod_ledger::Executed;
 
 /// The number of "new tip" messages that may be logged in a burst before rate limiting starts.
 const BURST: u32 = 20;
-const PACE: Duration = Duration::from_secs(60);
+const PACE: Duration = Duration::from_mins(1);
 
 #[derive(Default)]
 pub(super) struct TipLog {

@@ -29,7 +29,7 @@ const OLDEST: Duration = Duration::from_secs(15);
 /// The minimum time that a miner keeps its work before new transactions cause that work to be replaced.
 const TRANSACTIONS_PAUSE: Duration = Duration::from_secs(2);
 /// How long a miner's long poll waits while the node cannot build a block template, before it fails.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 /// How long a `getwork` request other than a long poll waits for a block template before it fails.
 ///
 /// The value is just below the 30-second timeout of the mining program minerd. Failing sooner would waste

@@ -148,7 +148,7 @@ impl KeyPaths {
         replaced: &[Address],
         epoch: Epoch,
     ) -> Result<(), IdentityError> {
-        let mut retired = self.read_rotation().map(|last| last.retired).unwrap_or_default();
+        let mut retired = self.read_rotation().map_or_default(|last| last.retired);
         retired.extend(replaced);
         retired.remove(&current);
         let text =

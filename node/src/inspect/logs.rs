@@ -62,7 +62,7 @@ pub(super) fn read_pruned_headers(folder: &Path) -> Option<PrunedHeaders> {
 /// Returns the headers of a proof-of-work chain from height 1, up to the tip or the first unreadable header.
 pub(crate) fn read_headers(folder: &Path, blocks: &ReadOnlyBlocks<RealDisk>) -> Vec<Header> {
     let first = blocks.heights().start.0.max(1);
-    let mut headers = read_pruned_headers(folder).map(|pruned| pruned.headers).unwrap_or_default();
+    let mut headers = read_pruned_headers(folder).map_or_default(|pruned| pruned.headers);
     // A running node may have pruned more since `blocks` was opened.
     headers.truncate(usize::try_from(first - 1).unwrap_or(usize::MAX));
     if headers.len() as u64 + 1 < first {

@@ -20,7 +20,7 @@ const ADDRESSES: usize = 4096;
 /// The longest time that rate limiting may delay an RPC call; a call that would wait longer is rejected. Each
 /// connection has only one call waiting at a time, so such a delay occurs only if the configured rate is very
 /// low.
-const LONGEST_WAIT: Duration = Duration::from_secs(60);
+const LONGEST_WAIT: Duration = Duration::from_mins(1);
 
 /// The rate limiters of all clients.
 #[derive(Debug)]
@@ -166,7 +166,7 @@ mod tests {
             rates.try_take_token_at("127.0.0.1".parse().unwrap(), now),
             "strangers use up nothing of this machine"
         );
-        let later = now + Duration::from_secs(60);
+        let later = now + Duration::from_mins(1);
         assert!(rates.try_take_token_at(remote_address(1 << 21), later));
         assert_eq!(rates.buckets.lock().unwrap().len(), 1);
     }

@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 /// The pause after a failed accept. Other connections may have closed by then, and freed their descriptors.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Failed accepts are logged at most this often.
-const LOG_PAUSE: Duration = Duration::from_secs(60);
+const LOG_PAUSE: Duration = Duration::from_mins(1);
 
 /// A TCP listener that retries failed accepts.
 #[derive(Debug)]

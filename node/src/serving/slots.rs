@@ -36,7 +36,7 @@ pub(crate) const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The default time that a connection has to send a request before it may be evicted.
 const IDLE_GRACE: Duration = Duration::from_millis(500);
 /// "Too many connections" is logged at most this often.
-const LOG_PAUSE: Duration = Duration::from_secs(60);
+const LOG_PAUSE: Duration = Duration::from_mins(1);
 
 /// The connection limits of one listener.
 #[derive(Debug, Clone, Copy)]

@@ -243,7 +243,7 @@ mod tests {
     async fn reading_from_a_client_resumes_once_it_reads_its_responses() {
         let all = Budget::new(150);
         let (mut client, server) = duplex(16);
-        let stream = GuardedStream::new(server, outbox(&all), Duration::from_secs(3600));
+        let stream = GuardedStream::new(server, outbox(&all), Duration::from_hours(1));
         let (mut reading, mut writing) = tokio::io::split(stream);
         let writer = tokio::spawn(async move { writing.write_all(&[7; 64]).await });
         tokio::task::yield_now().await;

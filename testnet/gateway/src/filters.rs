@@ -22,7 +22,7 @@ const MAX_CRITERIA_BYTES: usize = 64 << 10;
 /// The maximum number of blocks that are read at a time, and of unreported pending transactions.
 const STEP: usize = 1_000;
 /// The lifetime of a filter that is not polled.
-const LIFETIME: Duration = Duration::from_secs(300);
+const LIFETIME: Duration = Duration::from_mins(5);
 
 /// What a filter or a subscription reports.
 pub(crate) enum Topic {

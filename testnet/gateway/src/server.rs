@@ -41,7 +41,7 @@ const CALL_QUEUE: usize = 1_024;
 /// The number of notifications that may wait for a WebSocket's client.
 const NOTIFICATION_QUEUE: usize = 1_024;
 /// The timeout for a request's body, and for the head of a connection's next request.
-const READ_TIMEOUT: Duration = Duration::from_secs(60);
+const READ_TIMEOUT: Duration = Duration::from_mins(1);
 /// The longest time between two checks for the gateway's directory, and for blocks that clients of the nodes have caused.
 const TICK: Duration = Duration::from_millis(100);
 /// The shortest time between two checks, in which calls run even if interval mining is always due.

@@ -101,7 +101,7 @@ impl Controller {
 
     /// Removes the pause and crash faults of nodes that the user has meanwhile killed or restarted.
     fn drop_ended_node_faults(&mut self) {
-        for (effect, node) in self.nodes.as_mut().map(Nodes::take_ended_faults).unwrap_or_default() {
+        for (effect, node) in self.nodes.as_mut().map_or_default(Nodes::take_ended_faults) {
             self.table.remove_node_from_faults(effect, node);
         }
     }

@@ -155,7 +155,7 @@ impl Nodes {
 
 /// Clears all faults of the nodes in `root` after the fault proxy has exited. Killed nodes are not restarted.
 pub fn forget(root: &Path) {
-    for node in read_endpoints(root).map(|endpoints| endpoints.nodes).unwrap_or_default() {
+    for node in read_endpoints(root).map_or_default(|endpoints| endpoints.nodes) {
         // Usually there is no such file and the node is not suspended, in which case both steps do nothing.
         let _ = remove(&node.folder.join(FILE));
         if let Some(pid) = process::running_pid(&node) {

@@ -147,7 +147,7 @@ fn retransmission_delay_grows_with_packet_loss_and_data_size() {
     let long = mean(10, 14_480);
     assert!((15..40).contains(&few.as_millis()), "{few:?}");
     assert!(many > few * 3 && long > few * 4, "{few:?} {many:?} {long:?}");
-    assert!(rng.retransmission_delay(99, 1) <= Duration::from_secs(60));
+    assert!(rng.retransmission_delay(99, 1) <= Duration::from_mins(1));
 }
 
 #[test]

@@ -71,7 +71,7 @@ pub struct SoakReport {
 }
 
 /// The timeout for the nodes to agree and make progress after a fault.
-const AGREEMENT: Duration = Duration::from_secs(120);
+const AGREEMENT: Duration = Duration::from_mins(2);
 /// Under proof of work, the timeout is at least this many block intervals. Chance does not delay six blocks so long.
 const AGREEMENT_INTERVALS: u64 = 30;
 /// After each injected failure, the soak test checks that every node still has this many of the most recently

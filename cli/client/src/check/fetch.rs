@@ -39,8 +39,7 @@ impl Node {
         let view = self.transaction(id)?;
         let Some((height, index)) = view.height.zip(view.index) else {
             // The node says why the transaction is pending, or that it may be in a pruned block.
-            let reason =
-                view.reason.map(|reason| format!("; the node reports: {reason}")).unwrap_or_default();
+            let reason = view.reason.map_or_default(|reason| format!("; the node reports: {reason}"));
             return Err(unproven(&format!("no block of this node has the transaction{reason}")));
         };
         let inclusion = self.fetch_inclusion_proof(height, &[index])?;

@@ -29,7 +29,7 @@ use crate::client::Node;
 use crate::client::locate::Located;
 use crate::progress::Progress;
 
-const TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Measure a node's startup time, memory, disk use and reads with a long chain and many accounts
 ///
@@ -118,7 +118,7 @@ impl Growth {
         let scratch = Scratch::new(self.folder.clone())?;
         let folder = scratch.path.as_path();
         let rpc = unused().map_err(bench_failure)?;
-        let cache = self.cache.map(|size| format!("storage.cache = \"{size}\"\n")).unwrap_or_default();
+        let cache = self.cache.map_or_default(|size| format!("storage.cache = \"{size}\"\n"));
         let p2p = unused().map_err(bench_failure)?;
         let web = unused().map_err(bench_failure)?;
         let settings = format!(
@@ -281,7 +281,7 @@ impl GrowthResult {
             load.reading_filled_block_ms,
             self.catch_up_per_second.in_full_blocks,
             self.catch_up_per_second.alone,
-            self.contracts.as_ref().map(ContractCosts::text).unwrap_or_default(),
+            self.contracts.as_ref().map_or_default(ContractCosts::text),
         )
     }
 }
@@ -290,7 +290,7 @@ impl ContractCosts {
     /// Returns the lines that follow the other figures.
     fn text(&self) -> String {
         let Self { token_transfer: transfer, new_slot: slot } = self;
-        let bytes = slot.written_bytes.map(|bytes| format!("{bytes} bytes and ")).unwrap_or_default();
+        let bytes = slot.written_bytes.map_or_default(|bytes| format!("{bytes} bytes and "));
         format!(
             "\ntokens    {:.1} µs per ERC-20 transfer, {:.1} µs of that on the execution thread; {:.2} buckets written, over {} transfers\n\
              slots     {bytes}{:.2} buckets written per new slot, in {:.1} µs; from {} to {} slots, over {} checkpoints",

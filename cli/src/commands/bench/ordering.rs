@@ -247,11 +247,7 @@ impl OrderingBench {
             result.members,
             result.protocol,
             if result.synced { "synced" } else { "not synced" },
-        ) + &result
-            .leader_killed
-            .as_ref()
-            .map(|gap| format!("\n{}", gap.line()))
-            .unwrap_or_default();
+        ) + &result.leader_killed.as_ref().map_or_default(|gap| format!("\n{}", gap.line()));
         result.disk = Some(disk);
         Ok(Figures::new(&result, text))
     }

@@ -180,8 +180,7 @@ fn compare(left: &ComparedNode, right: &ComparedNode) -> Result<Difference, Comp
         right: Tip::new(right, first_right.as_ref()),
         first_different_fields: first_left
             .zip(first_right)
-            .map(|(left_block, right_block)| differing_fields(&left_block, &right_block))
-            .unwrap_or_default(),
+            .map_or_default(|(left_block, right_block)| differing_fields(&left_block, &right_block)),
         accounts_compared: touched.len(),
         accounts,
         state_pruned_by: state_pruned_by.map(|(side, _)| side.name.clone()),

@@ -51,8 +51,7 @@ impl Rules {
         let only = self.account.as_deref().map(|account| session.names.account(account)).transpose()?;
         let parent = self.at.map(|height| BlockReference::Height(Height(height.saturating_sub(1))));
         let view = session.node.rules(only.map(|account| account.address), parent)?;
-        let name =
-            |address| Ok(session.names.title(address)?.map(|name| name.to_string()).unwrap_or_default());
+        let name = |address| Ok(session.names.title(address)?.map_or_default(|name| name.to_string()));
         let names = view.accounts.iter().map(|listed| name(listed.address)).collect::<Outcome<_>>()?;
         context.output.result(&RulesReport { view, names, asked: self.account });
         Ok(())

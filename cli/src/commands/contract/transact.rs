@@ -193,7 +193,7 @@ impl<'a> Transact<'a> {
             let halt = trace.as_ref().and_then(|trace| trace.reason.as_deref());
             effects.reason = Some(for_target.decode_failure_reason(&receipt.output, halt, contract.as_ref()));
         }
-        effects.console_logs = trace.map(|trace| trace.effects.console_logs).unwrap_or_default();
+        effects.console_logs = trace.map_or_default(|trace| trace.effects.console_logs);
         effects
     }
 }

@@ -432,7 +432,7 @@ impl InitReport {
             writeln!(formatter, "To print an invitation code for other nodes:")?;
             writeln!(formatter, "  synod invite --config {}", shell_quote(&node.config))?;
         }
-        let first = self.nodes.first().map(MadeNode::shown_address).map(shell_quote).unwrap_or_default();
+        let first = self.nodes.first().map(MadeNode::shown_address).map_or_default(shell_quote);
         write!(
             formatter,
             "To add a node later, give it {} and an address:\n  synod init FOLDER --genesis genesis.json --bootstrap {first}",

@@ -72,8 +72,7 @@ fn flag(default: Setting, name: &'static str) -> Option<Arg> {
 fn value_help(default: Setting) -> String {
     let rule = default.rule();
     let (initial, rest) = rule.meaning.split_at(1);
-    let end =
-        |number: &u64| Setting::parse(rule.key, &number.to_string()).map(format_value).unwrap_or_default();
+    let end = |number: &u64| Setting::parse(rule.key, &number.to_string()).map_or_default(format_value);
     let range =
         rule.range.as_ref().map(|range| format!(", from {} to {}", end(range.start()), end(range.end())));
     format!(

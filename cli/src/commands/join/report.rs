@@ -101,7 +101,7 @@ impl Joined {
 impl fmt::Display for Joined {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(formatter, "✓ chain {}, genesis {}", self.chain_id, self.genesis_hash)?;
-        let height = self.height.map(|height| format!("; a peer is at block {height}")).unwrap_or_default();
+        let height = self.height.map_or_default(|height| format!("; a peer is at block {height}"));
         writeln!(formatter, "  order    {} in the genesis{height}", self.ordering)?;
         writeln!(
             formatter,

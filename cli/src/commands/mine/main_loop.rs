@@ -172,7 +172,7 @@ impl<'a> MiningLoop<'a> {
         let nonce = solution.nonce();
         match self.nodes[node].submit_solution(&template.template_id, extra_nonce, time, nonce) {
             Ok(view) if view.outcome == SolveOutcome::Accepted => {
-                let block_hash = view.block_hash.map(|hash| hash.to_string()).unwrap_or_default();
+                let block_hash = view.block_hash.map_or_default(|hash| hash.to_string());
                 self.report_found_block(node, &template, block_hash);
             }
             Ok(view) if view.outcome == SolveOutcome::Wrong => {

@@ -104,7 +104,7 @@ impl fmt::Display for Table {
             write!(formatter, "\n{:<12}{:<13}", load[0].0.protocol(), load[0].0.load())?;
             for timing in Timing::ALL {
                 let found = load.iter().find(|(cell, _)| cell.timing == *timing).map(|(_, found)| found);
-                write!(formatter, "{:<18}", found.map(format_verdict).unwrap_or_default())?;
+                write!(formatter, "{:<18}", found.map_or_default(format_verdict))?;
             }
         }
         let runs: u64 = self.found.iter().map(|found| found.runs).sum();

@@ -160,7 +160,7 @@ impl fmt::Display for RegionsReport {
         write!(formatter, "{:<24}", "ms until final")?;
         self.regions.iter().try_for_each(|region| write!(formatter, "{region:>10}"))?;
         for Row { ordering, leader, p50_ms } in &self.orderings {
-            let leader = leader.map(|leader| format!("({leader})")).unwrap_or_default();
+            let leader = leader.map_or_default(|leader| format!("({leader})"));
             write!(formatter, "\n{ordering:<12}{leader:<12}")?;
             p50_ms.iter().try_for_each(|ms| write!(formatter, "{ms:>10}"))?;
         }

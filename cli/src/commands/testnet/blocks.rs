@@ -41,7 +41,7 @@ const MINED_LOOK: Duration = Duration::from_millis(100);
 /// How long a node may take to fetch the blocks of the others. In a partition, it never does.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for a committee to produce one block.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Produce blocks on an idle network
 ///

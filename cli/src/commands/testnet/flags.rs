@@ -322,7 +322,7 @@ impl Flags {
             has: Option<T>,
         ) -> Option<(String, String)> {
             let given = given.filter(|given| Some(given) != has.as_ref())?;
-            Some((format!("{flag} {given}"), has.map(|has| format!(" (it has {has})")).unwrap_or_default()))
+            Some((format!("{flag} {given}"), has.map_or_default(|has| format!(" (it has {has})"))))
         }
         let switch =
             |flag: &str, given: bool, has: bool| (given && !has).then(|| (flag.to_owned(), String::new()));

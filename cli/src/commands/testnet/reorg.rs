@@ -34,7 +34,7 @@ const MAX_DEPTH: u64 = 1_000;
 /// How long the nodes may take to agree on their tip before the reorganisation.
 const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long the nodes may take to switch to the new branch.
-const SWITCH_TIMEOUT: Duration = Duration::from_secs(120);
+const SWITCH_TIMEOUT: Duration = Duration::from_mins(2);
 const POLL: Duration = Duration::from_millis(50);
 
 /// Replace the last blocks with a heavier branch

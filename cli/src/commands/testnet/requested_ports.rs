@@ -46,8 +46,7 @@ pub(super) fn require_free(flags: &Flags, testnet: &Testnet, options: &Options) 
 
 /// Fails if a started network lacks a requested port, because another program took it after [`require_free`].
 pub(super) fn require_obtained(flags: &Flags, testnet: &Testnet, endpoints: &Endpoints) -> Outcome<()> {
-    let edited_ports =
-        Folder::read_network(testnet.root()).map(|network| network.edited_ports).unwrap_or_default();
+    let edited_ports = Folder::read_network(testnet.root()).map_or_default(|network| network.edited_ports);
     match mismatches(flags, endpoints).find(|mismatch| !edited_ports.contains(&mismatch.actual)) {
         Some(Mismatch { flag, requested, .. }) => {
             Err(port_failure(flag, requested, "another listener took it"))
@@ -58,7 +57,7 @@ pub(super) fn require_obtained(flags: &Flags, testnet: &Testnet, endpoints: &End
 
 /// Returns the port flags whose values differ from the first node's actual ports.
 pub(super) fn mismatches(flags: &Flags, endpoints: &Endpoints) -> impl Iterator<Item = Mismatch> {
-    let mut addresses = endpoints.nodes.first().map(ports::of_node).unwrap_or_default();
+    let mut addresses = endpoints.nodes.first().map_or_default(ports::of_node);
     // With test controls, --rpc-port is the port of the gateway.
     addresses[0] = endpoints.gateway.as_deref().and_then(ports::socket_address_of).or(addresses[0]);
     flags.ports().into_iter().zip(addresses).filter_map(|(given, address)| {
@@ -70,7 +69,7 @@ pub(super) fn mismatches(flags: &Flags, endpoints: &Endpoints) -> impl Iterator<
 
 /// Returns the ports on which the network's own processes may be listening.
 fn ports_in_use(testnet: &Testnet) -> Vec<u16> {
-    let nodes = testnet.endpoints().map(|endpoints| endpoints.nodes).unwrap_or_default();
+    let nodes = testnet.endpoints().map_or_default(|endpoints| endpoints.nodes);
     let running = nodes.iter().filter(|node| process::running_pid(node).is_some());
     let mut addresses: Vec<SocketAddr> = running.flat_map(ports::of_node).flatten().collect();
     if let Ok(network) = Folder::read_network(testnet.root())

@@ -120,7 +120,7 @@ impl Validator {
     fn resume(&mut self, context: &Context) -> Outcome<bool> {
         let (request, options) = match self {
             Self::Add(Add { name, key, options }) => {
-                let key = key.map(|key| key.to_string()).unwrap_or_default();
+                let key = key.map_or_default(|key| key.to_string());
                 (format!("add {} {key}", change::expand_node_number(name)), options)
             }
             Self::Remove(Remove { name, leaving, options }) => (

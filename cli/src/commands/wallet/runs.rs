@@ -123,7 +123,7 @@ impl Runs {
         let mut runs = Vec::new();
         for (name, RunSummary { is_reference, began, results, paid }) in summaries {
             let paid = Sums::from_iter(paid);
-            let when = began.map(|time| date::format_to_minute(time) + " UTC").unwrap_or_default();
+            let when = began.map_or_default(|time| date::format_to_minute(time) + " UTC");
             let counts: Vec<_> = results.iter().map(|(result, rows)| format!("{rows} {result}")).collect();
             let line = format!(
                 "{when:<20}  {:<20}  {} from {from}; rows: {}",

@@ -58,7 +58,7 @@ fn describe_setting(setting: Setting, rules: &RulesView) -> String {
             return format!(
                 "change {} from {} to {}",
                 setting.key(),
-                present.map(format_value).unwrap_or_default(),
+                present.map_or_default(format_value),
                 format_value(setting)
             );
         }

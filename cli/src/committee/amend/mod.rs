@@ -82,7 +82,7 @@ impl Request {
                 format!("set {}", settings.iter().map(Setting::to_string).collect::<Vec<_>>().join(" "))
             }
             Self::AllowNode(name, peer) => {
-                format!("allow node {name} {}", peer.map(|id| id.to_string()).unwrap_or_default())
+                format!("allow node {name} {}", peer.map_or_default(|id| id.to_string()))
             }
             Self::DenyNode(name) => format!("deny node {name}"),
             Self::Accounts(accounts, role) => {

@@ -57,7 +57,7 @@ pub fn ambiguous_number_warnings(
     addresses: &dyn Addresses,
 ) -> Vec<String> {
     let reader = Reader { addresses, doubts: RefCell::default() };
-    reader.parse_value(wanted, components, text, 0).map(|_| reader.doubts.take()).unwrap_or_default()
+    reader.parse_value(wanted, components, text, 0).map_or_default(|_| reader.doubts.take())
 }
 
 struct Reader<'a> {

@@ -83,7 +83,7 @@ pub(super) fn strip_hex_decoration(text: &str) -> &str {
 
 /// Returns a path's file name without its extension.
 pub(super) fn stem(path: &str) -> String {
-    Path::new(path).file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default()
+    Path::new(path).file_stem().map_or_default(|stem| stem.to_string_lossy().into_owned())
 }
 
 /// A JSON object from any supported tool, which describes one contract or contains several.

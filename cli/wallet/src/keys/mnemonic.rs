@@ -44,7 +44,7 @@ pub enum WordsError {
     Count(usize),
     /// A word is not on the BIP-39 list. The message omits the word, because it may be a mistyped part of a
     /// secret and could end up in a log.
-    #[error("word {number} is not on the English BIP-39 list{}", .nearest.map(|word| format!("; did you mean {word:?}?")).unwrap_or_default())]
+    #[error("word {number} is not on the English BIP-39 list{}", .nearest.map_or_default(|word| format!("; did you mean {word:?}?")))]
     Unknown {
         /// The position of the unknown word in the phrase, starting at 1.
         number: usize,
@@ -139,7 +139,7 @@ impl Words {
         let rows = words.len().div_ceil(columns);
         let cell = |row: usize, column: usize| {
             let index = column * rows + row;
-            words.get(index).map(|word| format!("{:>4}. {word:<9}", index + 1)).unwrap_or_default()
+            words.get(index).map_or_default(|word| format!("{:>4}. {word:<9}", index + 1))
         };
         let line =
             |row| (0..columns).map(|column| cell(row, column)).collect::<String>().trim_end().to_owned();

@@ -123,7 +123,7 @@ fn read_history<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period)
     let holder = book.of.address;
     let progress = output.progress("reading the history");
     let newest = Pages::new(&session.node, holder, HistoryKinds::All, None).next(1)?;
-    let (tip, base) = newest.map(|page| (page.height, page.base_height)).unwrap_or_default();
+    let (tip, base) = newest.map_or_default(|page| (page.height, page.base_height));
     let account = session.node.account_at(holder, BlockReference::Height(tip))?;
     let mut blocks = Blocks::new(session, base, tip);
     let start = blocks.first_height_since(period.start)?;
@@ -265,9 +265,8 @@ impl Counted<'_> {
     }
 
     fn incomplete_history_error(&self) -> Failure {
-        let gap = to_unsigned(self.rest)
-            .map(|gap| format!(": {} SYN are missing", format_syn(gap)))
-            .unwrap_or_default();
+        let gap =
+            to_unsigned(self.rest).map_or_default(|gap| format!(": {} SYN are missing", format_syn(gap)));
         let message =
             format!("the node's history does not add up to the balance{gap}, so there is no statement");
         Failure::new(Exit::Verification, codes::HISTORY_INCOMPLETE, message)
@@ -312,14 +311,14 @@ fn format_row(book: &Book<'_>, row: &Row, time: UnixMillis, base: u64, mark: Mar
     let cells = [
         Cell::Own(&date::exact(time)),
         Cell::Number(&row.height.unwrap_or_default().to_string()),
-        Cell::Own(&item.and_then(|item| item.id).map(|id| id.to_string()).unwrap_or_default()),
+        Cell::Own(&item.and_then(|item| item.id).map_or_default(|id| id.to_string())),
         Cell::Own(kind),
-        Cell::Own(&other.as_ref().map(format_address).unwrap_or_default()),
+        Cell::Own(&other.as_ref().map_or_default(format_address)),
         Cell::Text(name.unwrap_or_default()),
         Cell::Text(&format_asset_cell(token, nft)),
         Cell::Number(&format!("{sign}{}", decimal(row.amount.unsigned_abs(), places))),
         Cell::Number(&format_syn(row.fee)),
-        Cell::Number(&row.balance.map(|balance| decimal(balance, places)).unwrap_or_default()),
+        Cell::Number(&row.balance.map_or_default(|balance| decimal(balance, places))),
         Cell::Text(note),
         Cell::Text(item.map_or("", |item| book.run(item))),
     ];

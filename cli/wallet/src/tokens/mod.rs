@@ -221,7 +221,7 @@ impl Token {
             let places = places.filter(|places| *places <= MOST_DECIMALS);
             let decimals = places.unwrap_or_default();
             let has_decimals = places.is_some();
-            let symbol = symbol.as_ref().map(decode_symbol).unwrap_or_default();
+            let symbol = symbol.as_ref().map_or_default(decode_symbol);
             let is_token = has_decimals || balance.as_ref().and_then(number).is_some();
             Ok(is_token.then_some(Self { contract, symbol, decimals, has_decimals }))
         };

@@ -40,7 +40,7 @@ impl Bpcon {
             is_next
         };
         if is_new {
-            let mut unblocked = body.map(|body| self.common.bodies.hold(body, slot)).unwrap_or_default();
+            let mut unblocked = body.map_or_default(|body| self.common.bodies.hold(body, slot));
             unblocked.insert(slot);
             self.resume_slots(unblocked, cx);
         }

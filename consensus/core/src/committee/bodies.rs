@@ -75,7 +75,7 @@ impl Bodies {
     #[must_use]
     pub(crate) fn hold(&mut self, payload: Payload, slot: Slot) -> BTreeSet<Slot> {
         let digest = payload.digest();
-        let unblocked = self.wanted.remove(&digest).map(|wanted| wanted.slots).unwrap_or_default();
+        let unblocked = self.wanted.remove(&digest).map_or_default(|wanted| wanted.slots);
         if let Some(held) = self.held.get_mut(&digest) {
             held.slot = held.slot.max(slot);
             return unblocked;
@@ -115,7 +115,7 @@ impl Bodies {
     /// payload.
     pub(crate) fn hold_if_requested(&mut self, payload: Payload) -> BTreeSet<Slot> {
         let last = self.slots_waiting_for(payload.digest()).last();
-        last.map(|slot| self.hold(payload, slot)).unwrap_or_default()
+        last.map_or_default(|slot| self.hold(payload, slot))
     }
 
     pub(crate) fn get(&self, digest: B256) -> Option<&Payload> {

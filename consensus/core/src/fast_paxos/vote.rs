@@ -79,7 +79,7 @@ impl FastPaxos {
     }
 
     fn store_payload_and_resume(&mut self, slot: Slot, body: Option<Payload>, cx: &mut Cx<'_>) {
-        let mut unblocked = body.map(|body| self.common.bodies.hold(body, slot)).unwrap_or_default();
+        let mut unblocked = body.map_or_default(|body| self.common.bodies.hold(body, slot));
         unblocked.insert(slot);
         self.resume_slots(unblocked, cx);
     }

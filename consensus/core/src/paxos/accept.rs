@@ -55,7 +55,7 @@ impl Paxos {
             return;
         }
         self.slots.entry(vote.slot).or_default().received = Some(vote);
-        let mut unblocked = body.map(|body| self.common.bodies.hold(body, vote.slot)).unwrap_or_default();
+        let mut unblocked = body.map_or_default(|body| self.common.bodies.hold(body, vote.slot));
         unblocked.insert(vote.slot);
         self.resume_slots(unblocked, cx);
         // The COMMIT may have overtaken this proposal. It covers only proposals of its own ballot, because

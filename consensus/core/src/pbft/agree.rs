@@ -75,7 +75,7 @@ impl Pbft {
     /// Stores the transaction batch attached to a proposal, and returns the log slots that were blocked
     /// because the batch was missing.
     fn hold_body(&mut self, slot: Slot, body: Option<Payload>) -> BTreeSet<Slot> {
-        body.map(|body| self.common.bodies.hold(body, slot)).unwrap_or_default()
+        body.map_or_default(|body| self.common.bodies.hold(body, slot))
     }
 
     /// Accepts the current view's PRE-PREPARE for a slot once the slot is between PBFT's watermarks, the

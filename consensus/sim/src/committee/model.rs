@@ -161,7 +161,7 @@ impl<R> ModelNode<R> {
     fn check_tip(&mut self) {
         let height = self.ledger.length();
         let Some(block) = self.ledger.block(height) else { return };
-        let parent = self.ledger.block(height - 1).map(|block| block.hash).unwrap_or_default();
+        let parent = self.ledger.block(height - 1).map_or_default(|block| block.hash);
         if let Err(complaint) = self.books.borrow_mut().compare(parent, block, self.ledger.state()) {
             self.complaint.get_or_insert(complaint);
         }

@@ -168,7 +168,7 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
         }
         self.names.set_preferred_letter(payload.digest(), letter.into());
         let name = self.names.payload_name(payload.digest());
-        let touches = account.map(|account| format!(", which touches account {account}")).unwrap_or_default();
+        let touches = account.map_or_default(|account| format!(", which touches account {account}"));
         let has_liar = self.host.nodes.iter().any(|node| node.liar.is_some() || node.is_traitor);
         for at in to {
             let node = &mut self.host.nodes[at];
@@ -471,6 +471,6 @@ impl<P: Simulated<Record: Written>> Host for Members<P> {
     }
 
     fn echo(&mut self, at: usize, heard: &P::Message) -> Vec<P::Message> {
-        self.nodes[at].liar.as_mut().map(|(liar, _)| liar.echo(heard)).unwrap_or_default()
+        self.nodes[at].liar.as_mut().map_or_default(|(liar, _)| liar.echo(heard))
     }
 }

@@ -257,14 +257,14 @@ impl Interpreter {
         }
 
         let stage = self.stage.as_deref();
-        let mut states = stage.map(Stage::states).unwrap_or_default();
+        let mut states = stage.map_or_default(Stage::states);
         if self.may_submit() {
             narration::suggest_submissions(&mut states);
         }
         GamePosition {
             setup_steps: self.setup_steps,
             states,
-            waiting: stage.map(Stage::waiting).unwrap_or_default(),
+            waiting: stage.map_or_default(Stage::waiting),
             next_round: stage.and_then(Stage::next_round_plan),
             moves,
             verdict,

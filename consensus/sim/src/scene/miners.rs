@@ -223,8 +223,7 @@ impl Network<Miners> {
     ) -> Result<(), String> {
         self.check_running(to)?;
         let (name, payment) = self.host.named_payment(letter, account);
-        let spends =
-            account.map(|account| format!(", which spends the coin of {account}")).unwrap_or_default();
+        let spends = account.map_or_default(|account| format!(", which spends the coin of {account}"));
         for &at in to {
             self.host.nodes[at].pool.insert(letter, payment.clone());
             log.note(Kind::Act, at, format!("gets payment {name}{spends}"));

@@ -168,7 +168,7 @@ fn list_members(cast: &[String], members: &[usize]) -> String {
 
 fn capitalise(text: &str) -> String {
     let mut letters = text.chars();
-    letters.next().map(|first| first.to_uppercase().chain(letters).collect()).unwrap_or_default()
+    letters.next().map_or_default(|first| first.to_uppercase().chain(letters).collect())
 }
 
 /// Summarises what the honest members finally decided.
@@ -198,7 +198,7 @@ pub(super) fn summarise_decisions(act: &Act) -> String {
 
 /// Names the members that, after the last step, wait for something that no delivery can give them.
 pub(super) fn waiting_advice(act: &Act, may_submit: bool) -> Vec<String> {
-    let mut states = act.steps.last().map(|step| step.states.clone()).unwrap_or_default();
+    let mut states = act.steps.last().map_or_default(|step| step.states.clone());
     if may_submit {
         suggest_submissions(&mut states);
     }

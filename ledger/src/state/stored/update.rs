@@ -37,7 +37,7 @@ impl Versions {
             top: Link::default(),
             leaves: 0,
             bytes: 0,
-            packs: self.newest().map(|newest| newest.manifest.packs).unwrap_or_default(),
+            packs: self.newest().map_or_default(|newest| newest.manifest.packs),
             open_pack: Vec::new(),
             batch: Vec::new(),
             batch_bytes: 0,

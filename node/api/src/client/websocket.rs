@@ -135,7 +135,7 @@ mod tests {
             socket.send(Message::Frame(Frame::message("[1,", OpCode::Data(Data::Text), false))).unwrap();
             socket.send(Message::Frame(Frame::message("2]", OpCode::Data(Data::Continue), true))).unwrap();
         });
-        let time_limit = RequestTimeout::of(Duration::from_secs(60));
+        let time_limit = RequestTimeout::of(Duration::from_mins(1));
         let mut socket = WebSocket::open(&url, time_limit).unwrap();
         assert_eq!(socket.receive(time_limit).unwrap(), b"[1,2]");
         node.join().unwrap();

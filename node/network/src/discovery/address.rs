@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::{PeerName, Scope};
 
 /// An address or a host name is forgotten when it has failed for this long while the node was online.
-pub(super) const EXPIRY: Duration = Duration::from_secs(7 * 24 * 3600);
+pub(super) const EXPIRY: Duration = Duration::from_hours(168);
 
 /// A peer id with a socket address. Host names are resolved before they enter the address book.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]

@@ -37,7 +37,7 @@ const FAILING: u32 = 3;
 const BACKOFF: Duration = Duration::from_secs(2);
 const LONGEST_BACKOFF: Duration = Duration::from_secs(20);
 /// The maximum back-off for a peer that accepts connections but rejects peer exchange.
-const LONGEST_REFUSAL_BACKOFF: Duration = Duration::from_secs(600);
+const LONGEST_REFUSAL_BACKOFF: Duration = Duration::from_mins(10);
 
 /// An address that may be dialled now.
 #[derive(Clone, Copy, Debug)]

@@ -71,7 +71,7 @@ fn max_attacker_connections(book: &AddressBook) -> usize {
             fill(&mut selector, &mut outbound, start);
             assert_eq!(outbound.len(), OUTBOUND, "seed {seed}");
             for address in outbound.extract_if(.., is_honest) {
-                selector.handle(Event::Closed(address), start + Duration::from_secs(60));
+                selector.handle(Event::Closed(address), start + Duration::from_mins(1));
             }
         }
         outbound.len()

@@ -87,7 +87,7 @@ impl World {
         let mut peers: Vec<_> = (0..self.servers.len()).map(name_of).collect();
         speeds.sort(&mut peers, self.now);
         let mut race = Race::new(peers, self.now);
-        let deadline = self.now + Duration::from_secs(3_600);
+        let deadline = self.now + Duration::from_hours(1);
         let winner = loop {
             assert!(self.now < deadline, "the download does not end");
             let action = race.tick(self.now, self, &mut speeds);

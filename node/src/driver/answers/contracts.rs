@@ -196,7 +196,7 @@ impl NodeBackend {
         {
             console = tracer.output;
         }
-        let output = failed.map(|failed| failed.output).unwrap_or_default();
+        let output = failed.map_or_default(|failed| failed.output);
         Ok(EstimateView {
             gas,
             output,

@@ -89,8 +89,7 @@ impl HistoryApi for NodeBackend {
         // A pruned node ends the history with an opening balance, so that the items still add up.
         if wanted.money && next_cursor.is_none() && base_height > Height(0) {
             let header = reader.header_at(base_height).map_err(errors::internal)?;
-            let (hash, seconds) =
-                header.map(|header| (header.hash(), u64::from(header.time))).unwrap_or_default();
+            let (hash, seconds) = header.map_or_default(|header| (header.hash(), u64::from(header.time)));
             let opening =
                 blank_item(HistoryKind::Opening, base_height, hash, UnixMillis(seconds * 1000), height);
             items.push(HistoryItem { to: Some(account), value: money, ..opening });

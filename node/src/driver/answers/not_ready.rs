@@ -115,7 +115,7 @@ impl NotReady for WaitingNode {
     }
 
     fn peers(&self) -> Vec<PeerView> {
-        self.network.as_ref().map(|network| PeerTable::default().views(network, |_| None)).unwrap_or_default()
+        self.network.as_ref().map_or_default(|network| PeerTable::default().views(network, |_| None))
     }
 
     fn reason(&self) -> String {

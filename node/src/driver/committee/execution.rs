@@ -184,7 +184,7 @@ impl CommitteeExecutor {
 
     /// Returns the proposer address and the fee recipient for this node's payloads.
     fn proposer_and_fee_recipient(&self) -> (Address, Address) {
-        let proposer = self.keys.public().map(|key| address_of(&key)).unwrap_or_default();
+        let proposer = self.keys.public().map_or_default(|key| address_of(&key));
         (proposer, self.reward_to.unwrap_or(proposer))
     }
 

@@ -158,7 +158,7 @@ impl CommitteeBackend {
                 no_vote: if this_node { self.no_vote() } else { is_waiting.then_some(NoVote::Copied) },
                 connected_to: contact.as_ref().and_then(|contact| contact.links.in_epoch(committee.epoch())),
                 peer_id: contact.as_ref().map(|contact| contact.peer().to_string()),
-                addresses: contact.map(|contact| contact.display_addresses()).unwrap_or_default(),
+                addresses: contact.map_or_default(|contact| contact.display_addresses()),
             }
         };
         CommitteeView {

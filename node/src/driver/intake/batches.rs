@@ -147,7 +147,7 @@ mod tests {
     fn the_first_transaction_is_sent_at_once_and_later_ones_in_batches() {
         let (submit, outgoing) = bounded(8);
         let (send, sent) = bounded(8);
-        let long = Duration::from_secs(3_600);
+        let long = Duration::from_hours(1);
         std::thread::spawn(move || {
             batch_and_send(&outgoing, long, &StopHandle::new(), |batch| send.send(batch.len()).is_err());
         });

@@ -59,7 +59,7 @@ impl<T> Inbox<T> {
     pub(super) fn take_all(&self) -> Vec<T> {
         // In the opposite order, this could consume the wake-up for an item that has arrived in between.
         let _ = self.woken.try_recv();
-        lock(&self.items).as_mut().map(std::mem::take).unwrap_or_default()
+        lock(&self.items).as_mut().map_or_default(std::mem::take)
     }
 }
 

@@ -38,7 +38,7 @@ const BYTES_PER_MS: u32 = 3_000;
 const TABLE_PAUSE: Duration = Duration::from_millis(100);
 /// How often the node checks that it still has the finality certificate of each epoch's last block. The check
 /// also runs at startup and in each new epoch.
-const ENDS_PAUSE: Duration = Duration::from_secs(600);
+const ENDS_PAUSE: Duration = Duration::from_mins(10);
 
 /// Starts the maintenance threads: `snapshots` (which also prunes), `scrubber` and `tables`.
 pub(in crate::driver) fn spawn(

@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// How long a miner may work on a template without another request.
-const TEMPLATE_TIME: Duration = Duration::from_secs(60);
+const TEMPLATE_TIME: Duration = Duration::from_mins(1);
 /// The time that a miner may need between two long polls.
 const BETWEEN_POLLS: Duration = Duration::from_secs(3);
 

@@ -335,7 +335,7 @@ impl<'a> Startup<'a> {
         }
         let network = &shared.network;
         let chain = Arc::downgrade(&shared.chain);
-        let height = move || chain.upgrade().map(|chain| chain.reader().head().height()).unwrap_or_default();
+        let height = move || chain.upgrade().map_or_default(|chain| chain.reader().head().height());
         let file = self.config.folder.join(crate::home::GENESIS_FILE);
         spawn_until_stop(self.stop.clone(), network.clone().serve_genesis(file, height));
         if let Some(task) = crate::discovery::peer_exchange_task(self.config, &self.genesis, network) {

@@ -14,7 +14,7 @@ use synod_api::types::Concern;
 
 /// How long a non-urgent job may keep failing before the node's status reports it. This is also the cap on
 /// the retry backoff.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The error type of background jobs.
 pub(in crate::driver) type JobError = Box<dyn Error + Send + Sync>;
@@ -132,7 +132,7 @@ impl JobTracker {
 }
 
 /// The pause between two complete integrity checks of the node's stored data.
-pub(in crate::driver) const ROUND_PAUSE: Duration = Duration::from_secs(24 * 3_600);
+pub(in crate::driver) const ROUND_PAUSE: Duration = Duration::from_hours(24);
 
 #[cfg(test)]
 mod tests {

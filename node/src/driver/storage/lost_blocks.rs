@@ -17,7 +17,7 @@ const LOST: &str = "blocks.lost";
 /// The maximum assumed difference between a block's timestamp and a member's clock, in milliseconds.
 const SKEW_MS: u64 = 60_000;
 /// How long mining is paused while the node waits for peers to resend the blocks that it has lost.
-const WORK_TIMEOUT: Duration = Duration::from_secs(60);
+const WORK_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Records that this node may have lost stored blocks at time `now`.
 pub(in crate::driver) fn note_loss(folder: &Path, now: UnixMillis) -> Result<(), NodeError> {

@@ -32,7 +32,7 @@ use crate::serving::client::Client;
 use crate::serving::stream::SMALL_RESPONSE_BYTES;
 
 /// The time after which a filter that its client has not polled is removed.
-pub(super) const KEPT: Duration = Duration::from_secs(300);
+pub(super) const KEPT: Duration = Duration::from_mins(5);
 /// The number of blocks that a filter reads from the backend per query.
 const STEPS: usize = 64;
 /// The bytes of a hash in a JSON list, rounded up.

@@ -295,7 +295,7 @@ impl Filter {
             topic.into_list().into_iter().collect::<Option<_>>().unwrap_or_default()
         };
         let events = LogsFilter {
-            addresses: self.address.map(OneOrMany::into_list).unwrap_or_default(),
+            addresses: self.address.map_or_default(OneOrMany::into_list),
             topics: self.topics.into_iter().flatten().map(values).collect(),
         };
         check_filter_limits(&events, most)?;

@@ -21,7 +21,7 @@ use crate::rpc::submissions::Preparation;
 
 /// The default timeout of `eth_sendRawTransactionSync`. Callers may request up to `LONGEST_WAIT`.
 pub(super) const USUAL_WAIT: Duration = Duration::from_secs(20);
-pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(60);
+pub(super) const LONGEST_WAIT: Duration = Duration::from_mins(1);
 
 pub(super) async fn raw_transaction(mut call: Call<'_>) -> Answer {
     let raw = call.arguments.bytes()?;

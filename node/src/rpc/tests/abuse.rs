@@ -82,7 +82,7 @@ async fn rpc_1_draining_rejected_bodies_is_limited_in_bytes_time_and_connections
     let (server, _, address) = serve_limited(|limits| {
         limits.body_bytes = 1000;
         limits.drains = 1;
-        limits.drain_timeout = Duration::from_secs(600);
+        limits.drain_timeout = Duration::from_mins(10);
     })
     .await;
     let mut first = Http::connect(address).await;

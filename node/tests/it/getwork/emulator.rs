@@ -309,7 +309,7 @@ impl Miner {
     /// minerd's mining thread: the work in hand, a search, a submission.
     fn scan(&self, connection: &mut Connection) {
         let (mut work, taken) = self.state.work.lock().unwrap().unwrap();
-        if taken.elapsed() >= Duration::from_secs(60) {
+        if taken.elapsed() >= Duration::from_mins(1) {
             let reply = connection.call("/", GETWORK_REQUEST, false).unwrap();
             self.state.replace_work(Work::decode(&reply.json["result"]));
             return;

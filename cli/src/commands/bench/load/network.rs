@@ -23,7 +23,7 @@ use synod_api::client::Url;
 /// The nodes' RPC rate limit. The default limit would cap the load on a network with few members.
 const CALLS_PER_SECOND: u32 = 1_000_000;
 /// The timeout for nodes with a large genesis to become ready.
-const LARGE_START_TIMEOUT: Duration = Duration::from_secs(600);
+const LARGE_START_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The network under load.
 pub(crate) struct Network {

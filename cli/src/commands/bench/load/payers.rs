@@ -25,7 +25,7 @@ const FUNDS_SYN: u128 = 10;
 /// senders.
 const NONCES: u64 = 64;
 /// The timeout for funding the sending accounts.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The parameters needed to sign a transfer: the network's identity and the fees to offer.
 pub(crate) struct Terms {

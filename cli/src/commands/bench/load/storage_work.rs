@@ -14,7 +14,7 @@ use super::network::{Network, check_not_interrupted};
 /// A large state's cost lies mostly in its checkpoints, so a period with fewer than this misjudges it.
 const STEADY_CHECKPOINTS: u64 = 3;
 /// The longest wait for the nodes' preloads. A load that starts earlier shows more missed pages.
-const PRELOAD_TIMEOUT: Duration = Duration::from_secs(120);
+const PRELOAD_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The work of an account database during a measurement period.
 #[derive(Debug, Serialize)]

@@ -167,7 +167,7 @@ impl Source {
             Kind::Folder(chain) => chain.successions(),
             // Every account proof includes the committee changes, so any address will do.
             Kind::Node(node, _) => {
-                let ends = node.proof(Address::ZERO).map(|proof| proof.epochs).unwrap_or_default();
+                let ends = node.proof(Address::ZERO).map_or_default(|proof| proof.epochs);
                 ends.iter().filter_map(|end| Succession::from_bytes(end).ok()).collect()
             }
         }

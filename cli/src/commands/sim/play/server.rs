@@ -23,7 +23,7 @@ const CONNECTIONS: usize = 64;
 const HEADER_BYTES: usize = 32 << 10;
 const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum lifetime of a connection, which serves one request.
-const CONNECTION_TIMEOUT: Duration = Duration::from_secs(60);
+const CONNECTION_TIMEOUT: Duration = Duration::from_mins(1);
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 pub(super) fn listen(port: Option<u16>) -> Outcome<TcpListener> {

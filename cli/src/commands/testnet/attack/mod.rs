@@ -110,7 +110,7 @@ impl AttackCommand {
 /// Warns about each validator that lost its right to vote by running an earlier `synod testnet attack`, and
 /// has not rejoined.
 pub(super) fn warn_of_former_attackers(testnet: &Testnet, context: &Context) {
-    let nodes = testnet.endpoints().map(|endpoints| endpoints.nodes).unwrap_or_default();
+    let nodes = testnet.endpoints().map_or_default(|endpoints| endpoints.nodes);
     for Endpoint { name, .. } in nodes.iter().filter(|node| has_lied(&node.folder)) {
         context.output.warning(format_args!(
             "{name} was made Byzantine (`synod testnet attack`), so it follows without a vote; \

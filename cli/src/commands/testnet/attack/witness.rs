@@ -148,7 +148,7 @@ impl Sample {
 /// Returns true if the validator at `index` is called `name`. Also returns true if the validator's name
 /// cannot be looked up.
 fn is_member(client: &Node, index: u64, name: &str) -> bool {
-    let members = client.validators().map(|view| view.members).unwrap_or_default();
+    let members = client.validators().map_or_default(|view| view.members);
     members.iter().find(|member| u64::from(member.index) == index).is_none_or(|member| member.name == name)
 }
 

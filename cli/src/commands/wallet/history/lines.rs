@@ -107,6 +107,6 @@ fn describe_counterparty(book: &Book<'_>, is_out: bool, other: Option<Address>) 
     if other == book.of.address {
         return Ok("to itself".to_owned());
     }
-    let label = book.label(other).map(|label| format!(" ({})", escape_line(label))).unwrap_or_default();
+    let label = book.label(other).map_or_default(|label| format!(" ({})", escape_line(label)));
     Ok(format!("{} {}{label}", if is_out { "to" } else { "from" }, book.account(other)?.name_or_address()))
 }

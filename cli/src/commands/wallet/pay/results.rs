@@ -192,7 +192,7 @@ pub(super) fn require_all_rows_succeeded(list: &List<'_>) -> Outcome<()> {
     let unpaid = list.rows_with_status(|status| status == Status::Unpaid);
     let cancelled: Vec<_> = list.entries.iter().filter(|entry| entry.is_cancelled).collect();
     let traced = |entry: &Entry, next: &str| {
-        let id = list.status(entry).inclusion().map(|inclusion| inclusion.id.to_string()).unwrap_or_default();
+        let id = list.status(entry).inclusion().map_or_default(|inclusion| inclusion.id.to_string());
         format!("`synod contract trace {id}` shows why; {next}")
     };
     let first_ambiguous =

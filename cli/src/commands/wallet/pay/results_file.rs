@@ -110,15 +110,14 @@ fn format_result_row(paying: &Paying<'_>, list: &List<'_>, entry: &Entry) -> Str
         Cell::Number(&asset.format_without_unit(transfer.amount)),
         Cell::Text(&entry.request.note),
         Cell::Own(list.result(entry)),
-        Cell::Own(&id.map(|id| id.to_string()).unwrap_or_default()),
-        Cell::Number(&inclusion.map(|inclusion| inclusion.height.to_string()).unwrap_or_default()),
-        Cell::Number(&inclusion.map(|inclusion| format_syn(inclusion.fee)).unwrap_or_default()),
+        Cell::Own(&id.map_or_default(|id| id.to_string())),
+        Cell::Number(&inclusion.map_or_default(|inclusion| inclusion.height.to_string())),
+        Cell::Number(&inclusion.map_or_default(|inclusion| format_syn(inclusion.fee))),
         Cell::Own(&transfer.token.as_ref().map_or_else(|| "SYN".to_owned(), format_address)),
         Cell::Number(
             &inclusion
                 .and_then(Inclusion::tokens_received)
-                .map(|amount| asset.format_without_unit(amount))
-                .unwrap_or_default(),
+                .map_or_default(|amount| asset.format_without_unit(amount)),
         ),
         Cell::Text(&list.run),
         Cell::Own(if entry.is_skipped { "yes" } else { "no" }),

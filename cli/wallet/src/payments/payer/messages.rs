@@ -109,12 +109,12 @@ impl Payer<'_> {
                 self.request_count as u64,
                 "row",
             );
-            return rows + &expected.map(|time| format!("; the next in about {time}")).unwrap_or_default();
+            return rows + &expected.map_or_default(|time| format!("; the next in about {time}"));
         }
         if let Some(other) = self.displacing_inclusion() {
             return format!("waiting until block {}, which has used the nonce, is settled", other.height);
         }
-        let left = expected.map(|time| format!("; about {time} to go")).unwrap_or_default();
+        let left = expected.map_or_default(|time| format!("; about {time} to go"));
         let target = self.target_depth();
         match self.engine.payment(0).and_then(|key| self.journal().status(key).inclusion()) {
             Some(own) if !self.session.network_has_committee() && self.confirmations(own) > target => {

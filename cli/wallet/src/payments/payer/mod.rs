@@ -47,7 +47,7 @@ use crate::home::locks::{self, Claim, NonceLock};
 use crate::session::Session;
 
 /// The time without progress after which a wait ends, unless it only lacks a mined block.
-pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
+pub const DEFAULT_TIMEOUT: Duration = Duration::from_mins(1);
 /// The minimum interval between polls for a payment's status. The interval is a quarter of the time since the
 /// last progress, up to `LONGEST_POLL`.
 const SHORTEST_POLL: Duration = Duration::from_millis(5);

@@ -29,7 +29,7 @@ const NOTED_WAIT_SECONDS: u64 = 20;
 /// A fetch of this many transactions is reported in such notes, too.
 const NOTED_FETCH_COUNT: u64 = 1_000;
 /// The minimum interval between those notes.
-const NOTE_INTERVAL: Duration = Duration::from_secs(60);
+const NOTE_INTERVAL: Duration = Duration::from_mins(1);
 /// A gap is explained again when it is this many times longer than the last explained gap.
 const EXPLAINED_GAP_FACTOR: u32 = 4;
 

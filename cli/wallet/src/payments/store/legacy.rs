@@ -225,7 +225,7 @@ impl LegacyRecords {
             !used.succeeded && used.effect.is_none() && call.is_some_and(|call| !call.data.is_empty());
         let inclusion = Inclusion {
             id: used.id,
-            call: call.map(Call::digest).unwrap_or_default(),
+            call: call.map_or_default(Call::digest),
             height: used.height,
             block_hash: None,
             block_time: None,

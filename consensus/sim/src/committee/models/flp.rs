@@ -113,7 +113,7 @@ impl<C: Chain> World<C> {
         if !has_decided {
             self.coverage.insert(UNDECIDED, steps);
         }
-        for (at, to, envelope) in self.delayed.take().map(|delayed| delayed.kept).unwrap_or_default() {
+        for (at, to, envelope) in self.delayed.take().map_or_default(|delayed| delayed.kept) {
             self.dispatch(at, to, &envelope);
         }
         self.heal();

@@ -106,7 +106,7 @@ impl World {
     /// new host's index.
     pub(super) fn join(&mut self, uplink: Uplink, inviter: Option<usize>) -> usize {
         let index = self.hosts.len();
-        let inviter = inviter.map(|inviter| self.addresses(inviter)).unwrap_or_default();
+        let inviter = inviter.map_or_default(|inviter| self.addresses(inviter));
         self.hosts.push(Host {
             uplink,
             is_asleep: false,

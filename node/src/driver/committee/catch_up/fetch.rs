@@ -102,6 +102,7 @@ pub(in crate::driver) struct BlockFetcher {
 }
 
 /// The reason why a block fetch ended before reaching its target.
+#[derive(Debug)]
 enum BlockFetchError {
     /// No peer supplied the missing blocks.
     NobodyLeft,

@@ -500,7 +500,7 @@ mod tests {
         let (store, _waiting) = CertificateStore::open(SimDisk::new(0), options()).unwrap();
         assert_eq!(store.wait_for(Height(1), Instant::now()), None);
         let waiter = store.clone();
-        let long = Instant::now() + Duration::from_secs(600);
+        let long = Instant::now() + Duration::from_mins(10);
         let thread = std::thread::spawn(move || waiter.wait_for(Height(2), long));
         store.store_in_background(&certificate_at(1));
         store.store_in_background(&certificate_at(3));

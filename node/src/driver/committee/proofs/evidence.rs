@@ -118,7 +118,7 @@ impl EvidenceFolder {
             id: evidence.id(),
             epoch: epoch.0,
             member: member.0,
-            name: record.map(|member| member.name.clone()).unwrap_or_default(),
+            name: record.map_or_default(|member| member.name.clone()),
             key: record.map(|member| member.key),
             proves,
             height,

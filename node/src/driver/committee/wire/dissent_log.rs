@@ -7,7 +7,7 @@ use synod_consensus_core::committee::{Committee, MemberIndex};
 use synod_types::{BlockHash, Height};
 
 /// The minimum interval between two warnings about one member.
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The time of the last warning about each member. The limit is per member, so that a Byzantine member cannot
 /// suppress the warnings about another member.

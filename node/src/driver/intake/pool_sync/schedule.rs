@@ -21,7 +21,7 @@ const REST: Duration = Duration::from_secs(5);
 /// The initial interval between full passes over a peer's mempool. It doubles after each pass that finds
 /// nothing, up to `LONGEST_ROUND`.
 pub(super) const ROUND: Duration = Duration::from_secs(15);
-pub(super) const LONGEST_ROUND: Duration = Duration::from_secs(480);
+pub(super) const LONGEST_ROUND: Duration = Duration::from_mins(8);
 
 /// The progress of mempool synchronisation with one connected peer.
 #[derive(Debug)]

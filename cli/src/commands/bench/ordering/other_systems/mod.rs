@@ -26,7 +26,7 @@ use crate::commands::bench::Micros;
 use crate::progress::Progress;
 
 /// The timeout for a response from etcd or ZooKeeper.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The etcd and ZooKeeper clusters to measure for comparison.
 #[derive(Debug, Args)]

@@ -145,7 +145,7 @@ impl OwnSeat {
             note.write(folder)?;
         }
 
-        let baseline = note.baseline.map(|baseline| baseline.height).unwrap_or_default();
+        let baseline = note.baseline.map_or_default(|baseline| baseline.height);
         let missing_members = no_witnesses.missing_members(committee, self.own_key_in(committee));
         let copy = UnconfirmedCopy { identity, missing_members, epoch: committee.epoch(), baseline };
         self.0.copy.send_replace(is_copy.then_some(copy));
