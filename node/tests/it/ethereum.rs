@@ -177,7 +177,10 @@ async fn simulate_calls(tool: &Tool) {
     let traced = tool.request("debug_traceCall", json!([{ "data": fees }])).await;
     assert_eq!(seen(&traced["returnValue"]), [0, 0], "as in geth");
     let [price, base_fee] = seen(&tool.request("synod_call", json!([{ "data": fees }])).await["output"]);
-    assert!(price == base_fee && base_fee >= GWEI, "the wallet's trial sees what a block could: {price}");
+    assert!(
+        price == base_fee && base_fee >= GWEI,
+        "the wallet's simulation sees what a block could: {price}"
+    );
     let payment = json!([{ "to": Address::repeat_byte(0x42), "gas": "0x0" }]);
     assert_eq!(tool.request("eth_estimateGas", payment).await, "0x5208");
     for (code, words) in [

@@ -89,9 +89,9 @@ pub fn determine_effects(
 ///
 /// A simulation does not report balances. Without events, the effect is therefore `Unclear` if the token
 /// returns `true`, and `Nothing` if it returns `false` or no data.
-pub fn predict_from_simulation(transfer: &Transfer, trial: &CallView) -> Effect {
-    let returned_true = number(&trial.output).is_some_and(|word| !word.is_zero());
-    effect_from_events(transfer, &trial.logs).unwrap_or(if returned_true {
+pub fn predict_from_simulation(transfer: &Transfer, simulation: &CallView) -> Effect {
+    let returned_true = number(&simulation.output).is_some_and(|word| !word.is_zero());
+    effect_from_events(transfer, &simulation.logs).unwrap_or(if returned_true {
         Effect::Unclear
     } else {
         Effect::Nothing
