@@ -16,8 +16,6 @@ use super::intake::{ChunkError, Intake, VerifiedChunk};
 use super::manifest::{ChunkName, MANIFEST_LIMIT, Manifest, Untrue};
 use crate::state::{Loading, State, System};
 
-/// The number of most recent snapshots that are retained.
-const RETAINED_SNAPSHOTS: usize = 2;
 /// The maximum size of a snapshot's finality proof, in bytes. The proof must fit into one network response
 /// together with the manifest.
 const PROOF_LIMIT: usize = 4 * 1024 * 1024;
@@ -188,19 +186,6 @@ impl<D: Disk> Snapshots<D> {
     pub fn begin(&self, height: Height) -> Result<Draft<'_, D>, SnapshotError> {
         self.remove(height)?;
         Ok(Draft { snapshots: self, height, chunks: Vec::new() })
-    }
-
-    /// Deletes all snapshots except the two newest and the snapshot at `base`, where the block log begins.
-    ///
-    /// # Errors
-    /// Fails on a disk error.
-    pub fn keep_newest(&self, base: Option<Height>) -> Result<(), SnapshotError> {
-        let heights: Vec<Height> = self.lock_manifests().keys().copied().collect();
-        let newest = &heights[heights.len().saturating_sub(RETAINED_SNAPSHOTS)..];
-        let old: BTreeSet<Height> = self.disk.list()?.iter().filter_map(|name| height_of(name)).collect();
-        let is_old =
-            |height: &Height| newest.first().is_some_and(|lowest| height < lowest) && base != Some(*height);
-        old.into_iter().filter(is_old).try_for_each(|height| self.remove(height))
     }
 
     /// Deletes a snapshot. The manifest is deleted first, so that a partly deleted snapshot never looks

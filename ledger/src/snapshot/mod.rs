@@ -21,9 +21,9 @@
 //! manifest is renamed into place last, once everything else is durable, and marks the snapshot as complete.
 //! Files without a manifest are deleted at the next startup.
 //!
-//! **Installing** a snapshot moves no files. At startup, the block log is restarted at a complete snapshot
-//! above its tip ([`begin_above`]). The snapshot is retained as long as the log begins there, because it
-//! takes the place of the genesis if a lost index must be rebuilt (STO-4).
+//! **Installing** a snapshot moves no files. The node restarts the block log at a complete snapshot above its
+//! tip. The snapshot is retained as long as the log begins there, because it takes the place of the genesis
+//! if a lost index must be rebuilt (STO-4).
 
 mod chunk;
 mod folder;
@@ -42,7 +42,7 @@ pub(crate) use intake::referenced_code_hash as named_code;
 pub use intake::{ChunkError, Intake};
 pub use make::{MakeError, make, make_from_frozen_state};
 pub use manifest::{ChunkName, MANIFEST_LIMIT, Manifest, Untrue};
-pub use start::{Base, Bases, BeginError, begin_above};
+pub use start::{Base, Bases};
 
 #[cfg(doc)]
 use crate::trie::spine::Spine;

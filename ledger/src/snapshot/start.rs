@@ -1,9 +1,9 @@
-//! Starts the block log and the ledger's state from a snapshot instead of the genesis.
+//! Starts the ledger's state from a snapshot instead of the genesis.
 
 use std::fmt;
 use std::sync::Arc;
 
-use synod_log::blocks::{BlockLog, BlockLogError, Tip};
+use synod_log::blocks::Tip;
 use synod_log::disk::Disk;
 use synod_types::{Block, Height};
 
@@ -108,55 +108,4 @@ impl Base {
         });
         written.map(|()| read)
     }
-}
-
-/// Makes the block log continue from the newest valid snapshot that is ahead of the log's last block, if
-/// there is one. Returns that snapshot's manifest.
-///
-/// A snapshot can be ahead if it was downloaded before the last shutdown, or if the log was lost. Damaged
-/// snapshots are deleted and skipped. The log's earlier blocks are pruned, because the snapshot holds their
-/// state durably (GEN-13). After a crash, the next startup safely repeats the operation.
-///
-/// # Errors
-/// Fails on a disk error in the snapshot directory or the block log.
-pub fn begin_above<D: Disk, L: Disk>(
-    snapshots: &Snapshots<D>,
-    log: &mut BlockLog<L>,
-) -> Result<Option<Manifest>, BeginError> {
-    let above: Vec<Manifest> = snapshots
-        .manifests()
-        .into_iter()
-        .rev()
-        .filter(|manifest| log.tip().is_none_or(|tip| tip.height < manifest.height()))
-        .collect();
-    let mut begun = None;
-    for manifest in above {
-        let height = manifest.height();
-        match snapshots.verify(height) {
-            Ok(()) => {
-                log.restart(Tip { height, hash: manifest.hash() })?;
-                log.commit()?;
-                begun = Some(manifest);
-                break;
-            }
-            Err(SnapshotError::Disk(error)) => return Err(SnapshotError::Disk(error).into()),
-            Err(_) => snapshots.remove(height)?,
-        }
-    }
-    let base = log.base()?.filter(|base| snapshots.manifest(base.height).is_some());
-    if base.is_some() {
-        log.trim_to_base()?;
-    }
-    Ok(begun)
-}
-
-/// An error from restarting the block log at a snapshot.
-#[derive(Debug, thiserror::Error)]
-pub enum BeginError {
-    /// Accessing the snapshot directory failed.
-    #[error("snapshots/: {0}")]
-    Snapshot(#[from] SnapshotError),
-    /// The block log failed.
-    #[error("blocks/: {0}")]
-    Log(#[from] BlockLogError),
 }

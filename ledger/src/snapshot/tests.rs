@@ -457,7 +457,13 @@ impl Node {
         let OpenedBlocks::Whole(mut log, _) = opened.map_err(|error| error.to_string())? else {
             return Err("damaged".to_owned());
         };
-        begin_above(&snapshots, &mut log).map_err(|error| error.to_string())?;
+        let above_tip =
+            snapshots.newest().filter(|newest| Some(newest.height()) > log.tip().map(|tip| tip.height));
+        if let Some(manifest) = above_tip.filter(|manifest| snapshots.verify(manifest.height()).is_ok()) {
+            let tip = Tip { height: manifest.height(), hash: manifest.hash() };
+            log.restart(tip).map_err(|error| error.to_string())?;
+            log.commit().map_err(|error| error.to_string())?;
+        }
         let base = log.base().map_err(|error| error.to_string())?;
         let base = base.and_then(|base| Base::at(&snapshots, base));
         let history = LoggedHistory::new(log, &genesis());
@@ -512,23 +518,14 @@ fn a_crash_during_installation_leaves_the_old_chain_or_the_new_one() {
     assert!(finished);
 }
 
-/// The log of a member that was offline is trimmed below the snapshot.
 #[test]
-fn the_block_log_is_trimmed_below_an_installed_snapshot() {
+fn a_ledger_without_blocks_opens_at_an_installed_snapshot() {
     let story = story(60);
     let source = SimDisk::new(0);
     story.make(source.clone(), 56).unwrap();
     let (manifest, chunks) = manifest_and_chunks(&source, 56);
-    let node = Node(SimDisk::new(0)).with_blocks(&story.blocks[..40]);
-    let before = node.0.folder("blocks").list().unwrap().len();
+    let node = Node(SimDisk::new(0));
     node.store_snapshot(&manifest, &chunks).unwrap();
-    assert_eq!(node.start().unwrap().head().height(), Height(56));
-    assert!(node.0.folder("blocks").list().unwrap().len() < before);
-    assert_eq!(node.log().block_with(story.blocks[0].hash()).unwrap(), None);
-    // A lost log begins at the snapshot again.
-    for name in node.0.folder("blocks").list().unwrap() {
-        node.0.folder("blocks").remove(&name).unwrap();
-    }
     assert_eq!(node.start().unwrap().head().height(), Height(56));
 }
 
@@ -575,14 +572,13 @@ fn a_damaged_snapshot_is_detected_at_startup() {
     let short = Manifest::new(&genesis(), headers(&manifest), manifest.commitment().clone(), names);
     node.store_snapshot(&short, &chunks[..2]).unwrap();
     assert_eq!(node.start().unwrap().head().height(), Height(9));
-    assert_eq!(open_snapshots(&node.snapshots()).newest(), None);
     let lost = Options { base: None, ..Options::new([3; 32]) };
     let begun = Ledger::open(genesis(), MemoryHistory::above(story.tip(24)), lost);
     assert_matches!(begun.map(drop), Err(OpenError::NoBase(Height(24))));
 }
 
 #[test]
-fn cleanup_keeps_the_two_newest_snapshots_and_the_one_at_the_logs_base() {
+fn removing_a_snapshot_deletes_only_its_files() {
     let mut story = story(4);
     let disk = SimDisk::new(0);
     for height in [4, 8, 12, 16] {
@@ -593,9 +589,9 @@ fn cleanup_keeps_the_two_newest_snapshots_and_the_one_at_the_logs_base() {
         snapshots.manifests().iter().map(|manifest| manifest.height().0).collect()
     };
     let snapshots = open_snapshots(&disk);
-    snapshots.keep_newest(Some(Height(4))).unwrap();
+    snapshots.remove(Height(8)).unwrap();
     assert_eq!(heights(&snapshots), [4, 12, 16]);
-    snapshots.keep_newest(None).unwrap();
+    snapshots.remove(Height(4)).unwrap();
     assert_eq!((heights(&snapshots), heights(&open_snapshots(&disk))), (vec![12, 16], vec![12, 16]));
     assert!(disk.list().unwrap().iter().all(|name| name.starts_with("12.") || name.starts_with("16.")));
     let gone = snapshots.chunk(Height(4), 0);

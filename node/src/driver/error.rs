@@ -7,7 +7,7 @@ use synod_consensus_core::committee::RecordError;
 use synod_consensus_core::pow::RulesError;
 use synod_ledger::OpenError;
 use synod_ledger::block_log::HistoryError;
-use synod_ledger::snapshot::BeginError;
+use synod_ledger::snapshot::SnapshotError;
 use synod_log::LogError;
 use synod_log::blocks::BlockLogError;
 use synod_miner::MinerError;
@@ -67,9 +67,9 @@ pub enum NodeError {
     /// The ledger cannot be opened from the block log.
     #[error("blocks/: {0}")]
     Ledger(#[from] OpenError<HistoryError>),
-    /// The snapshots cannot be opened, or the block log cannot be started from a snapshot.
-    #[error(transparent)]
-    Snapshots(#[from] BeginError),
+    /// The snapshots cannot be opened.
+    #[error("snapshots/: {0}")]
+    Snapshots(#[source] SnapshotError),
     /// A stored block cannot be read.
     #[error("blocks/: {0}")]
     History(#[from] HistoryError),

@@ -111,8 +111,7 @@ fn check_snapshots(
     reached: &dyn Fn(&str, usize, usize),
 ) -> Result<Vec<Height>, NodeError> {
     let Ok(disk) = disk(folder, "snapshots") else { return Ok(Vec::new()) };
-    let (found, errors) =
-        Snapshots::open_to_read(disk, genesis).map_err(|error| NodeError::Snapshots(error.into()))?;
+    let (found, errors) = Snapshots::open_to_read(disk, genesis).map_err(NodeError::Snapshots)?;
     damaged.extend(errors.iter().map(|error| Damage::of("snapshots/", error)));
     let all = found.manifests();
     let state_base = crate::driver::storage::floor::read(folder).unwrap_or_default().state;

@@ -172,7 +172,10 @@ impl Machine {
                 &[],
             )?;
         }
-        Ok(self.snapshots.keep_newest(None)?)
+        if let [older @ .., _, _] = self.snapshots.manifests().as_slice() {
+            older.iter().try_for_each(|manifest| self.snapshots.remove(manifest.height()))?;
+        }
+        Ok(())
     }
 
     pub(super) fn prune(&self, receipts: u64, state: u64) -> Result<(), Failed> {

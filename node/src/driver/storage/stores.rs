@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use synod_ledger::block_log::LoggedHistory;
-use synod_ledger::snapshot::{Bases, BeginError, SnapshotError, Snapshots, Untrue};
+use synod_ledger::snapshot::{Bases, SnapshotError, Snapshots, Untrue};
 use synod_ledger::{Alarm, DiscardNotice, Floor, IndexFound, Ledger, OpenError, Options};
 use synod_log::blocks::{BlockLog, Tip};
 use synod_types::{Genesis, Height};
@@ -74,7 +74,7 @@ pub(in crate::driver) fn replay(
         Floor { blocks: floor.blocks.min(reader.base()), state: floor.state.min(reader.state_base()) };
     floor::write(&config.folder, lowered.at_least(blocks.base_height().unwrap_or_default()))?;
     // Remove damaged snapshots only now that the ledger has confirmed the genesis.
-    damaged.into_iter().try_for_each(|height| snapshots.remove(height)).map_err(BeginError::from)?;
+    damaged.into_iter().try_for_each(|height| snapshots.remove(height)).map_err(NodeError::Snapshots)?;
     Ok(Stores { ledger, blocks, snapshots })
 }
 
@@ -129,7 +129,7 @@ fn open_snapshots(
     genesis: &Genesis,
 ) -> Result<(Arc<Snapshots<NodeDisk>>, Vec<Height>), NodeError> {
     let disk = open_disk(&config.folder.join("snapshots"), config.storage.sync)?;
-    let (snapshots, damaged) = Snapshots::open(disk, genesis).map_err(BeginError::from)?;
+    let (snapshots, damaged) = Snapshots::open(disk, genesis).map_err(NodeError::Snapshots)?;
     // A wrong genesis.json must not cause all snapshots to be treated as damaged and removed.
     let is_foreign = |error: &_| matches!(error, SnapshotError::Untrue { reason: Untrue::OtherNetwork, .. });
     if snapshots.newest().is_none() && damaged.iter().any(is_foreign) {
