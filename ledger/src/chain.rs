@@ -105,14 +105,6 @@ pub enum Refused {
     Difference(#[from] Difference),
 }
 
-impl Refused {
-    /// Returns true if only the block's body is at fault, so that its header may still belong to a valid
-    /// block (POW-6).
-    pub fn blames_the_body_alone(&self) -> bool {
-        matches!(self, Self::Body(_))
-    }
-}
-
 /// An error from appending a block to the ledger.
 #[derive(Debug, thiserror::Error)]
 pub enum AppendError<E> {
@@ -406,11 +398,6 @@ impl<H: BlockHistory> Ledger<H> {
     /// Fails if the block log cannot be read.
     pub fn block(&self, hash: &BlockHash) -> Result<Option<Block>, H::Error> {
         self.reader().block(hash)
-    }
-
-    /// Returns the memory use of the state tree, in bytes.
-    pub fn tree_bytes(&self) -> usize {
-        self.tree.lock().trie.memory_bytes()
     }
 
     /// Executes the transactions of a proposed block on the head block's state, without changing the ledger.

@@ -29,10 +29,3 @@ pub struct AccountDiff {
     /// of its storage.
     pub destroyed: bool,
 }
-
-impl AccountDiff {
-    /// Returns whether the account existed and was removed.
-    pub fn is_removed(&self) -> bool {
-        self.before.is_some() && self.after.is_none()
-    }
-}

@@ -33,8 +33,6 @@ pub struct Fork {
     /// Ethereum's per-transaction gas cap (EIP-7825), as applied by the state tests. A Synod network sets its
     /// own cap.
     pub ethereum_gas_cap: Option<u64>,
-    /// The maximum number of blobs per block (EIP-4844).
-    pub blobs_per_block: usize,
     /// The maximum number of blobs per transaction (EIP-7594).
     pub blobs_per_transaction: usize,
     /// The `BLOB_BASE_FEE_UPDATE_FRACTION` of EIP-4844. A larger value makes the blob base fee change more
@@ -56,7 +54,6 @@ pub const CANCUN: Fork = Fork {
     floor_per_token: 0,
     has_delegation: false,
     ethereum_gas_cap: None,
-    blobs_per_block: 6,
     blobs_per_transaction: 6,
     blob_fee_update_fraction: U256::from_limbs([3_338_477, 0, 0, 0]),
     precompiles: &precompile::CANCUN,
@@ -70,7 +67,6 @@ pub const OSAKA: Fork = Fork {
     floor_per_token: 10,
     has_delegation: true,
     ethereum_gas_cap: Some(1 << 24),
-    blobs_per_block: 9,
     blob_fee_update_fraction: U256::from_limbs([5_007_716, 0, 0, 0]),
     precompiles: &precompile::OSAKA,
     other_precompiles: &[precompile::P256_VERIFY],

@@ -27,7 +27,7 @@ use synod_types::transaction::Body;
 use synod_types::{
     Address, Bytes, Gas, Height, Position, Receipt, TransactionId, U256, UnixMillis, VerifiedTransaction,
 };
-use synod_vm::fork::{CANCUN, Fork};
+use synod_vm::fork::Fork;
 use synod_vm::inclusion::{self, BlockTerms, LeftOut, Sender};
 use synod_vm::tracer::{NoTracer, Tracer};
 use synod_vm::{Execution, Vm, gas};
@@ -36,10 +36,6 @@ use super::committee::{self, ValidatedChange};
 use super::contract::{self, BlockHost};
 use super::{Parent, Payment, Rules, permission};
 use crate::state::{DiffBuilder, StateRead};
-
-/// The default maximum size of a contract's init code, in bytes (EIP-3860). A network can change the limit
-/// through the chain rule `code_bytes`.
-pub const INIT_CODE_LIMIT: usize = CANCUN.init_code_limit_bytes;
 
 /// Returns the gas that a transaction costs before any code runs. A plain transfer uses exactly this amount,
 /// unless the EIP-7623 floor for its data is higher.

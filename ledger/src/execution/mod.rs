@@ -42,7 +42,7 @@ mod seal;
 mod tests;
 mod trace;
 
-pub use block_builder::{INIT_CODE_LIMIT, intrinsic_gas};
+pub use block_builder::intrinsic_gas;
 pub use contract::{Ancestors, BLOCK_HASHES, RECEIPT_OUTPUT_LIMIT};
 pub(crate) use draft::DetachedDraft;
 pub use draft::Draft;

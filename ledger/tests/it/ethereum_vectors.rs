@@ -3,9 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
-use synod_ledger::execution::{INIT_CODE_LIMIT, intrinsic_gas};
+use synod_ledger::execution::intrinsic_gas;
 use synod_types::ethereum::{EthereumError, EthereumTransaction};
 use synod_types::{Bytes, U256};
+use synod_vm::fork::CANCUN;
 
 fn vectors(folder: &str) -> PathBuf {
     let all = std::env::var_os("SYNOD_VECTORS").expect("SYNOD_VECTORS names the folder of the vectors");
@@ -40,7 +41,7 @@ fn validate_transaction(raw: Bytes) -> Result<(String, String, u64), String> {
         (request.chain_id.is_some_and(|id| id != 1), "another chain"),
         (body.max_tip > body.max_fee, "the tip is above the fee"),
         (gas > body.gas_limit.0, "too little gas"),
-        (body.to.is_none() && body.data.len() > INIT_CODE_LIMIT, "too much init code"),
+        (body.to.is_none() && body.data.len() > CANCUN.init_code_limit_bytes, "too much init code"),
         (U256::from(body.max_fee).checked_mul(U256::from(body.gas_limit.0)).is_none(), "beyond 256 bits"),
     ];
     match refusals.iter().find(|(applies, _)| *applies) {

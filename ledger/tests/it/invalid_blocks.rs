@@ -52,9 +52,9 @@ fn pow_6_a_body_that_does_not_match_its_header_is_rejected_without_invalidating_
     let mut bad = good.clone();
     bad.transactions.pop();
     let reason = assert_block_rejected(&mut chain, &bad, &good);
-    assert!(reason.blames_the_body_alone());
+    assert_matches!(reason, Refused::Body(_));
     let reason = assert_block_rejected(&mut chain, &resealed(bad), &good);
-    assert!(!reason.blames_the_body_alone(), "{reason}");
+    assert!(!matches!(reason, Refused::Body(_)), "{reason}");
     chain.append(&good, &()).unwrap();
 }
 
@@ -69,13 +69,13 @@ fn pow_6_a_body_mismatch_is_reported_before_an_invalid_transaction() {
         let mut bad = good.clone();
         let Transaction::Native(native) = &mut bad.transactions[1] else { unreachable!() };
         native.signature.0[0] ^= 1;
-        assert!(assert_block_rejected(&mut chain, &bad, &good).blames_the_body_alone());
+        assert_matches!(assert_block_rejected(&mut chain, &bad, &good), Refused::Body(_));
         let mut swapped = good.clone();
         swapped.transactions.swap(0, 1);
-        assert!(assert_block_rejected(&mut chain, &swapped, &good).blames_the_body_alone());
+        assert_matches!(assert_block_rejected(&mut chain, &swapped, &good), Refused::Body(_));
         let mut shorter = good.clone();
         shorter.transactions.pop();
-        assert!(assert_block_rejected(&mut chain, &shorter, &good).blames_the_body_alone());
+        assert_matches!(assert_block_rejected(&mut chain, &shorter, &good), Refused::Body(_));
     }
 }
 

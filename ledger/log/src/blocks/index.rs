@@ -57,12 +57,6 @@ impl BlockIndex {
         self.entries.len()
     }
 
-    /// Returns the memory use of the index, in bytes.
-    pub(super) fn memory_bytes(&self) -> usize {
-        self.entries.capacity() * size_of::<Entry>()
-            + (self.slots.capacity() + self.chain.capacity()) * size_of::<u32>()
-    }
-
     /// Adds a block on top of the chain.
     pub(super) fn append(&mut self, hash: BlockHash, place: BlockPlace) {
         // The cast cannot overflow in practice: 2^32 blocks would need 300 GB of memory.
@@ -212,10 +206,8 @@ mod tests {
         let mut index = BlockIndex::default();
         (0..100_000).for_each(|number| index.append(hash(number), place(number)));
         let exact = index.entries.len() * 24 + index.slots.len() * 4 + index.chain.len() * 4;
-        assert!(
-            exact <= 100_000 * 48 && index.memory_bytes() <= 100_000 * 72,
-            "{exact} {}",
-            index.memory_bytes()
-        );
+        let allocated = index.entries.capacity() * size_of::<Entry>()
+            + (index.slots.capacity() + index.chain.capacity()) * size_of::<u32>();
+        assert!(exact <= 100_000 * 48 && allocated <= 100_000 * 72, "{exact} {allocated}");
     }
 }

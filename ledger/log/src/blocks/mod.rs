@@ -154,11 +154,6 @@ impl<D: Disk> BlockLog<D> {
         self.view.index().block_count()
     }
 
-    /// Returns the memory use of the block index, in bytes.
-    pub fn index_memory(&self) -> usize {
-        self.view.index().memory_bytes()
-    }
-
     /// Stages a block for the next commit. The first block of an empty log may have any height.
     ///
     /// # Errors
@@ -178,11 +173,6 @@ impl<D: Disk> BlockLog<D> {
     /// Stages a restart of the chain on top of block `from`, whose state was loaded from a snapshot.
     pub fn restart(&mut self, from: Tip) -> Result<(), BlockLogError> {
         self.stage(&Record::Restarted(from))
-    }
-
-    /// Drops everything staged since the last commit.
-    pub fn unstage(&mut self) {
-        self.staged = Staged::default();
     }
 
     /// Commits the staged records as one frame, with one write and one sync. Readers see the records only
@@ -318,19 +308,6 @@ impl<D: Disk> BlockLog<D> {
                 None => self.block_at(first)?.parent,
             };
         Ok(first.0.checked_sub(1).map(|below| Tip { height: Height(below), hash: parent }))
-    }
-
-    /// Deletes the segments that precede the chain's last restart from a snapshot. The snapshot must be
-    /// durable (GEN-13).
-    ///
-    /// # Errors
-    /// Fails on a disk error.
-    pub fn trim_to_base(&mut self) -> Result<(), BlockLogError> {
-        if let Some(frame) = self.view.restart_frame() {
-            let floor = self.frames.trim_below(frame)?;
-            self.view.trim_below(floor);
-        }
-        Ok(())
     }
 
     /// Performs one step of preallocating the next segment, and returns true if more steps remain. Call this

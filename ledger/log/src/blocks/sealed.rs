@@ -109,11 +109,6 @@ impl<D: Disk> BlockLog<D> {
         }
     }
 
-    /// Calls `each` with the encoded header of every block of the chain, in order, starting at height 1.
-    pub fn heads(&self, each: &mut dyn FnMut(&Head)) -> Result<(), BlockLogError> {
-        self.heads_from(Height(1), each)
-    }
-
     /// Calls `each` with the encoded header of every block of the chain, in order, starting at height `from`.
     pub fn heads_from(&self, from: Height, each: &mut dyn FnMut(&Head)) -> Result<(), BlockLogError> {
         let index = self.view.index();

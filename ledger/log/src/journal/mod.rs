@@ -189,11 +189,6 @@ impl<D: Disk> Journal<D> {
         self.stage(&Operation::EraseBelow(position))
     }
 
-    /// Drops everything staged since the last commit.
-    pub fn unstage(&mut self) {
-        self.staged.clear();
-    }
-
     /// Writes and syncs the staged operations as one commit, and returns a token that proves that they are on
     /// disk. Commits are numbered consecutively, including empty commits.
     ///

@@ -88,7 +88,7 @@ fn random_appends_rewinds_pruning_and_writes_by_another_release_keep_the_chain_c
         }
         let log = open(&disk).0;
         let mut heads = Vec::new();
-        log.heads(&mut |head| heads.push(head.to_vec())).unwrap();
+        log.heads_from(Height(1), &mut |head| heads.push(head.to_vec())).unwrap();
         assert!(
             heads.iter().eq(chain[1..].iter().map(|fetched| &fetched.bytes[..80])),
             "the headers of removed blocks stay"
