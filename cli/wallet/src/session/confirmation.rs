@@ -20,13 +20,8 @@ const LOW_WORK: &str = "the transaction is settled only by time: the difficulty 
 
 impl Session {
     /// Warns if the network may not share a proof-of-work node's newest blocks, because a reorganisation may undo
-    /// its receipts.
-    pub fn warn_if_isolated(&self) {
-        self.warn_if_unconfirmed(None);
-    }
-
-    /// Warns like [`Session::warn_if_isolated`], and also if the receipt's block at `height` has not reached a
-    /// peer or is settled only by time. Waits briefly for a peer to confirm a new block.
+    /// its receipts. Also warns if the receipt's block at `height` has not reached a peer or is settled only by
+    /// time. Waits briefly for a peer to confirm a new block.
     pub fn warn_if_unconfirmed(&self, height: Option<Height>) {
         if self.network_has_committee() {
             return;
