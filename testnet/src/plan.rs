@@ -20,7 +20,7 @@ use synod_node::config::{
 use synod_node::getwork::{GetworkConfig, Password};
 use synod_node::rpc::ethereum::hardhat_keys;
 use synod_types::amount::SYN;
-use synod_types::committee::{Quorums, fault_model};
+use synod_types::committee::{Quorums, fault_model, usual_members};
 use synod_types::ethereum::EthereumKey;
 use synod_types::genesis::{
     CHAIN_ID_LIMIT, CREATE2_DEPLOYER, Contract, Fees, Genesis, Limits, Member, Ordering, ProofOfWork,
@@ -145,6 +145,34 @@ impl ImportedAccounts {
 }
 
 impl Options {
+    /// Returns the default options for a network with the consensus protocol `ordering`.
+    pub fn new(ordering: Ordering) -> Self {
+        Self {
+            nodes: usual_members(ordering),
+            ordering,
+            mining_threads: 1,
+            seed: None,
+            rpc_port: 8545,
+            p2p_port: 30300,
+            web_port: 9100,
+            getwork_port: default_getwork_port(),
+            sync: true,
+            faults: false,
+            hash_rate: 1e6,
+            spacing_seconds: 2,
+            roomy: false,
+            heartbeat: Span::default(),
+            chain_id: None,
+            fork: None,
+            code_bytes: None,
+            no_payment_names: false,
+            native_as_type_2: false,
+            consortium: Consortium::default(),
+            test_controls: false,
+            imported: Arc::default(),
+        }
+    }
+
     /// Returns the first RPC port to try for a node, which follows the gateway's port if there is a gateway.
     pub(crate) fn first_node_rpc_port(&self) -> u16 {
         self.rpc_port.saturating_add(self.test_controls.into())
@@ -502,27 +530,12 @@ pub(crate) mod tests {
     pub(crate) fn options() -> Options {
         Options {
             nodes: 4,
-            ordering: Ordering::Pow,
-            mining_threads: 1,
             seed: Some(1),
             rpc_port: 38_545,
             p2p_port: 40_300,
             web_port: 39_100,
             getwork_port: 39_332,
-            sync: true,
-            faults: false,
-            hash_rate: 1e6,
-            spacing_seconds: 2,
-            roomy: false,
-            test_controls: false,
-            imported: Arc::default(),
-            heartbeat: Span::default(),
-            chain_id: None,
-            fork: None,
-            code_bytes: None,
-            no_payment_names: false,
-            native_as_type_2: false,
-            consortium: Default::default(),
+            ..Options::new(Ordering::Pow)
         }
     }
 

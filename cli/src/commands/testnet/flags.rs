@@ -144,31 +144,7 @@ impl Flags {
 
     /// Returns the options for a new network: the defaults, overridden by these flags.
     pub(super) fn new_network_options(&self) -> Options {
-        let ordering = self.ordering.unwrap_or(Ordering::Pbft);
-        self.override_options(&Options {
-            nodes: usual_members(ordering),
-            ordering,
-            mining_threads: 1,
-            seed: None,
-            rpc_port: 8545,
-            p2p_port: 30300,
-            web_port: 9100,
-            getwork_port: 9332,
-            sync: true,
-            faults: false,
-            hash_rate: 1e6,
-            spacing_seconds: 2,
-            roomy: false,
-            test_controls: false,
-            imported: Arc::default(),
-            heartbeat: Span::default(),
-            chain_id: None,
-            fork: None,
-            code_bytes: None,
-            no_payment_names: false,
-            native_as_type_2: false,
-            consortium: Consortium::default(),
-        })
+        self.override_options(&Options::new(self.ordering.unwrap_or(Ordering::Pbft)))
     }
 
     /// Returns the options for a network that replaces `old`. Options without a flag keep their old values

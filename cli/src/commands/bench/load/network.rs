@@ -206,27 +206,14 @@ pub(crate) fn bench_testnet_options(ordering: Ordering, nodes: usize, sync: bool
     let first = first_free_port()?;
     Ok(Options {
         nodes,
-        ordering,
         mining_threads: 0,
-        seed: None,
         rpc_port: first,
         p2p_port: first + 16,
         web_port: first + 32,
         getwork_port: first + 48,
         sync,
-        faults: false,
-        hash_rate: 1e6,
-        spacing_seconds: 2,
         roomy: true,
-        test_controls: false,
-        imported: Default::default(),
-        heartbeat: Span::default(),
-        chain_id: None,
-        fork: None,
-        code_bytes: None,
-        no_payment_names: false,
-        native_as_type_2: false,
-        consortium: Default::default(),
+        ..Options::new(ordering)
     })
 }
 
