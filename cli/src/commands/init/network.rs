@@ -8,7 +8,7 @@
 //! down to the minimum difficulty.
 
 use std::path::PathBuf;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use clap::Args;
 use synod_api::codes;
@@ -20,6 +20,7 @@ use synod_types::amount::parse_amount;
 use synod_types::genesis::{CHAIN_ID_LIMIT, Fees, Genesis, Limits, Member, Ordering, ProofOfWork};
 use synod_types::{B256, ForkName, U256, UnixMillis};
 use synod_wallet::keys::keystore::random;
+use synod_wallet::text::date::now;
 
 use crate::context::Context;
 use crate::formats::hash_rate;
@@ -211,11 +212,6 @@ fn random_chain_id() -> Outcome<u64> {
     let mut bytes = [0; 8];
     random(&mut bytes)?;
     Ok(synod_testnet::plan::random_chain_id(bytes))
-}
-
-fn now() -> UnixMillis {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    UnixMillis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }
 
 /// Returns a warning if the genesis `time` (in seconds) is further in the future than clock skew can explain.
