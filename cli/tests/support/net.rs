@@ -195,6 +195,19 @@ impl Net {
         self.0.path().join(format!("testnet/node{node}"))
     }
 
+    /// Copies a stopped node's data directory, as a backup of its machine does.
+    pub fn back_up(&self, node: usize) -> PathBuf {
+        let copy = self.0.path().join(format!("copy{node}"));
+        assert!(Command::new("cp").arg("-a").arg(self.folder(node)).arg(&copy).status().unwrap().success());
+        copy
+    }
+
+    /// Replaces a stopped node's data directory with `backup`.
+    pub fn restore(&self, node: usize, backup: &Path) {
+        std::fs::remove_dir_all(self.folder(node)).unwrap();
+        std::fs::rename(backup, self.folder(node)).unwrap();
+    }
+
     pub fn until_fact(&self, node: usize, name: &str, value: &str) {
         self.until(&format!("node{node}: {name} {value}"), || self.ordering_fact(node, name) == value);
     }

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::process::Child;
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::Duration;
 
@@ -206,6 +207,14 @@ impl FakeNode {
 
     pub fn wait_for_hold(&self) {
         self.wait_until(|state| state.held > 0);
+    }
+
+    /// Kills `command` as soon as the node holds its submission, and then releases the submission.
+    pub fn kill_at_hold(&self, mut command: Child) {
+        self.wait_for_hold();
+        command.kill().unwrap();
+        command.wait().unwrap();
+        self.release();
     }
 
     pub fn release(&self) {

@@ -1,6 +1,6 @@
 //! Tests members whose data directories were moved, or restored from copies (GEN-3).
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use serde_json::json;
@@ -9,19 +9,8 @@ use super::health::doctor;
 use crate::support::net::Net;
 use crate::support::{call_rpc, ran};
 
-fn copy_of(net: &Net, node: usize) -> PathBuf {
-    let copy = net.0.path().join(format!("copy{node}"));
-    assert!(Command::new("cp").arg("-a").arg(net.folder(node)).arg(&copy).status().unwrap().success());
-    copy
-}
-
-fn replace_directory(net: &Net, node: usize, copy: &Path) {
-    std::fs::remove_dir_all(net.folder(node)).unwrap();
-    std::fs::rename(copy, net.folder(node)).unwrap();
-}
-
 fn move_directory(net: &Net, node: usize) {
-    replace_directory(net, node, &copy_of(net, node));
+    net.restore(node, &net.back_up(node));
 }
 
 fn three_paxos_members() -> Net {
@@ -34,13 +23,13 @@ fn three_paxos_members() -> Net {
 /// Restores node1 from before a payment that only node0 and node1 have signed, and starts node1 and node2.
 fn restore_beside_lagging_member(net: &Net, prepare: impl FnOnce(&Path)) {
     net.json(&["testnet", "stop", "1"]);
-    let backup = copy_of(net, 1);
+    let backup = net.back_up(1);
     prepare(&backup);
     net.json(&["testnet", "start", "1"]);
     net.json(&["testnet", "stop", "2"]);
     net.pay(0);
     net.json(&["testnet", "down"]);
-    replace_directory(net, 1, &backup);
+    net.restore(1, &backup);
     net.json(&["testnet", "start", "2"]);
     net.json(&["testnet", "start", "1"]);
 }
@@ -66,7 +55,7 @@ fn gen_3_a_restored_member_waits_for_the_only_witness_and_counts_as_absent() {
 fn gen_3_a_member_that_crashed_and_was_restored_over_its_files_waits() {
     let net = three_paxos_members();
     net.json(&["testnet", "stop", "1"]);
-    let backup = copy_of(&net, 1);
+    let backup = net.back_up(1);
     net.json(&["testnet", "start", "1"]);
     net.json(&["testnet", "stop", "2"]);
     net.pay(0);

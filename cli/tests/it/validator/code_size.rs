@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 
+use super::payment_names::genesis_from_state_of;
+use crate::support::call_rpc;
 use crate::support::net::Net;
-use crate::support::{Home, call_rpc};
 
 /// Init code that deploys 65,536 zero bytes.
 const LARGEST: &str = "0x620100005ff3";
@@ -49,14 +50,7 @@ fn the_largest_contract_survives_a_restart_and_moves_to_a_new_network() {
     let code = call_rpc(&net.rpc(0), "eth_getCode", json!([contract])).unwrap();
     assert_eq!(code.as_str().unwrap().len(), 2 + 2 * 65_536);
 
-    net.json(&["testnet", "down"]);
-    let home = Home::new();
-    let state = home.folder().join("state.json");
-    net.json(&["validator", "state", "0", "--out", state.to_str().unwrap()]);
-    let members = ["--node=a=127.0.0.1:30300", "--node=b=127.0.0.1:30301", "--node=c=127.0.0.1:30302"];
-    home.run(&[&["init", "next", "--state", "state.json", "--json"], &members[..]].concat()).json();
-    let text = std::fs::read_to_string(home.folder().join("next/genesis.json")).unwrap();
-    let genesis = synod_types::Genesis::from_json(&text).unwrap();
+    let genesis = genesis_from_state_of(&net);
     assert_eq!(genesis.limits.code_bytes, Some(65_536));
     assert!(genesis.contracts.values().any(|contract| contract.code.len() == 65_536));
 }

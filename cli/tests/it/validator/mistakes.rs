@@ -1,8 +1,5 @@
 //! Tests operator mistakes that could halt a committee permanently or fork its chain, with real processes.
 
-use std::path::PathBuf;
-use std::process::Command;
-
 use serde_json::{Value, json};
 
 use crate::support::net::Net;
@@ -22,18 +19,6 @@ fn doctor(net: &Net) -> String {
 
 fn member_key(net: &Net, node: usize) -> Value {
     net.json(&["chain", "validators"])["members"][node]["key"].clone()
-}
-
-/// Copies a stopped node's folder, as a backup of its machine does.
-fn back_up_node(net: &Net, node: usize) -> PathBuf {
-    let copy = net.0.path().join(format!("copy{node}"));
-    assert!(Command::new("cp").arg("-a").arg(net.folder(node)).arg(&copy).status().unwrap().success());
-    copy
-}
-
-fn restore(net: &Net, node: usize, copy: PathBuf) {
-    std::fs::remove_dir_all(net.folder(node)).unwrap();
-    std::fs::rename(copy, net.folder(node)).unwrap();
 }
 
 #[test]
@@ -97,14 +82,14 @@ fn assert_restored_member_rejoins(ordering: &str, other: &str) {
     let (net, _) = Net::up(&["--ordering", ordering]);
     net.pay(0);
     net.json(&["testnet", "stop", "1"]);
-    let night = back_up_node(&net, 1);
+    let night = net.back_up(1);
     net.json(&["testnet", "start", "1"]);
     // The restored member has signed each of these blocks.
     net.json(&["testnet", "stop", other]);
     (0..3).for_each(|_| drop(net.pay(0)));
     net.json(&["testnet", "start", other]);
     net.json(&["testnet", "stop", "1"]);
-    restore(&net, 1, night);
+    net.restore(1, &night);
     net.synod(&["testnet", "start", "1"]);
     net.until("the advice to rejoin", || doctor(&net).contains("synod validator rejoin node1"));
     assert!(net.folder(1).join("votes.outdated").is_dir());
@@ -117,12 +102,12 @@ fn gen_3_a_restored_next_key_gives_no_vote_and_a_former_member_returns_with_its_
     let (net, _) = Net::up(&["--ordering", "zab"]);
     let next = net.json(&["validator", "key", &net.folder(1).display().to_string(), "--next"]);
     net.json(&["testnet", "stop", "1"]);
-    let night = back_up_node(&net, 1);
+    let night = net.back_up(1);
     net.json(&["testnet", "start", "1"]);
     net.json(&["validator", "replace", "1", "--key", next["key"].as_str().unwrap()]);
     net.json(&["testnet", "stop", "1"]);
     std::fs::remove_dir_all(night.join("votes")).unwrap();
-    restore(&net, 1, night);
+    net.restore(1, &night);
     net.json(&["testnet", "start", "1"]);
     net.until_fact(1, "epoch", "1");
     assert_eq!([net.ordering_fact(1, "votes"), net.ordering_fact(1, "no_vote")], ["false", "missing"]);
@@ -187,7 +172,7 @@ fn after_a_fork_the_recovery_steps_from_doctor_bring_the_member_back() {
     net.pay(0);
     net.until_same_tip(&[0, 1, 2]);
     testnet(&["down"]);
-    let nights = [back_up_node(&net, 0), back_up_node(&net, 1)];
+    let nights = [net.back_up(0), net.back_up(1)];
     testnet(&["up"]);
     net.pay(0);
     net.until_same_tip(&[0, 1, 2]);
@@ -196,7 +181,7 @@ fn after_a_fork_the_recovery_steps_from_doctor_bring_the_member_back() {
     testnet(&["down"]);
     for (node, night) in nights.into_iter().enumerate() {
         synod_node::driver::forget_journal_identity(&night).unwrap();
-        restore(&net, node, night);
+        net.restore(node, &night);
         testnet(&["start", &node.to_string()]);
     }
     for amount in ["2", "3"] {

@@ -144,7 +144,7 @@ fn a_new_network_has_the_rule_even_if_its_state_comes_from_a_network_without_it(
 }
 
 /// Stops the network, and returns the genesis that `synod init --state` makes from its state.
-fn genesis_from_state_of(net: &Net) -> Genesis {
+pub(super) fn genesis_from_state_of(net: &Net) -> Genesis {
     net.json(&["testnet", "down"]);
     let home = Home::new();
     let state = home.folder().join("state.json");

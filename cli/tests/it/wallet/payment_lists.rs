@@ -48,11 +48,7 @@ fn paid_amounts(node: &FakeNode) -> Vec<u128> {
 /// Kills the command when the node has taken `taken` of its transactions. The others are signed, and lost.
 fn kill_after_submissions(node: &FakeNode, home: &Home, taken: usize, more: &[&str]) {
     node.set_submit_faults(&[vec![SubmitFault::Normal; taken], vec![SubmitFault::Hold]].concat());
-    let mut child = home.start(&arguments(more));
-    node.wait_for_hold();
-    child.kill().unwrap();
-    child.wait().unwrap();
-    node.release();
+    node.kill_at_hold(home.start(&arguments(more)));
 }
 
 fn row_counts(result: &Value) -> [&Value; 2] {

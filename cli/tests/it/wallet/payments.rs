@@ -297,11 +297,7 @@ fn a_process_killed_between_writing_and_submitting_is_resumed() {
     let node = FakeNode::start();
     node.set_submit_faults(&[SubmitFault::Hold]);
     let home = Home::connected_to(&node);
-    let mut child = home.start(&SEND);
-    node.wait_for_hold();
-    child.kill().unwrap();
-    child.wait().unwrap();
-    node.release();
+    node.kill_at_hold(home.start(&SEND));
     assert_eq!(home.unresolved().len(), 1, "it was on disk before it left");
     assert_eq!(node.payments(), [], "and the node never looked at it");
 
@@ -315,11 +311,7 @@ fn a_payment_that_a_killed_process_left_is_submitted_before_another_is_signed() 
     let node = FakeNode::start();
     node.set_submit_faults(&[SubmitFault::Hold]);
     let home = Home::connected_to(&node);
-    let mut child = home.start(&SEND);
-    node.wait_for_hold();
-    child.kill().unwrap();
-    child.wait().unwrap();
-    node.release();
+    node.kill_at_hold(home.start(&SEND));
     let other = home.run(&["wallet", "send", "--json", "--from", "dev0", "--to", "dev1", "3"]).json();
     assert_eq!(other["nonce"], 1);
     assert_eq!(node.payments(), [(0, PAID), (1, 3 * SYN)]);

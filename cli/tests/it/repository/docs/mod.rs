@@ -17,11 +17,8 @@ use synod_pool::PoolLimits;
 use synod_sim::Timing;
 use synod_sim::committee::models::cells;
 
+use super::architecture::root;
 use crate::support::deadline::RunInTime;
-
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
-}
 
 fn read(path: &str) -> String {
     std::fs::read_to_string(root().join(path)).unwrap()
