@@ -436,7 +436,7 @@ impl<P: Explored> Member<P> {
             held.push((records, effects.map(|effect| format!("{effect:?}")).collect()));
             let frame = replica.take_frame();
             through = frame.as_ref().map(|frame| frame.number);
-            records = frame.map(|frame| frame.records).unwrap_or_default();
+            records = frame.map_or_default(|frame| frame.records);
         }
         held
     }

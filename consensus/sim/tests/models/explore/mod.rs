@@ -98,7 +98,7 @@ where
     );
     let found = checker.discoveries();
     for (name, happens) in verdict::properties::<P>(bounds) {
-        let path = found.get(name).map(|path| path.clone().into_actions()).unwrap_or_default();
+        let path = found.get(name).map_or_default(|path| path.clone().into_actions());
         let story = checker.model().describe_steps(&path);
         assert_eq!(found.contains_key(name), happens, "{name}; {} steps:\n{story}", path.len());
     }
