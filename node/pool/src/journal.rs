@@ -27,9 +27,8 @@ const MAGIC: &[u8; 8] = b"synpool1";
 const HEAD: usize = 8 + 32;
 /// The size of a frame header: the length and the checksum.
 const FRAME_HEAD: usize = 4 + 8;
-/// The file is compacted when it exceeds twice the size of the pending transactions by this many bytes. A restart
-/// decodes the whole file, so the margin is small.
-const SLACK: u64 = 512 * 1024;
+/// The file is compacted when it exceeds twice the size of the pending transactions by this many bytes.
+const SLACK: u64 = 4 * 1024 * 1024;
 /// The maximum size of `pool.log` in bytes, which is enough for any mempool. Data beyond this limit is not
 /// read.
 const LONGEST: u64 = 192 * 1024 * 1024;
