@@ -284,7 +284,9 @@ fn serve(mut stream: TcpStream, shared: &Shared) {
     let reply = |call: &Value| match answer(call, shared) {
         Answer::Silence => None,
         Answer::RateLimited => {
-            let _ = (&stream).write_all(b"HTTP/1.1 429 Too Many Requests\r\ncontent-length: 0\r\n\r\n");
+            let _ = (&stream).write_all(
+                b"HTTP/1.1 429 Too Many Requests\r\nconnection: close\r\ncontent-length: 0\r\n\r\n",
+            );
             None
         }
         Answer::Result(result) => Some(json!({"jsonrpc": "2.0", "id": call["id"], "result": result})),
@@ -297,7 +299,7 @@ fn serve(mut stream: TcpStream, shared: &Shared) {
     };
     let Some(body) = body.as_ref().map(Value::to_string) else { return };
     let head = format!(
-        "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n",
+        "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n",
         body.len()
     );
     let _ = stream.write_all(&[head.as_bytes(), body.as_bytes()].concat());

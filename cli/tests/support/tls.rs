@@ -41,8 +41,8 @@ fn pass_on(client: impl Read + Write, node: &str) -> io::Result<()> {
     let mut body = vec![0; length.ok_or(io::ErrorKind::InvalidData)?];
     client.read_exact(&mut body)?;
     let mut node = TcpStream::connect(node)?;
+    let head = head.replacen("\r\n", "\r\nconnection: close\r\n", 1);
     node.write_all(&[head.as_bytes(), &body].concat())?;
-    // On loopback, the command asks the node to close the connection after its response.
     io::copy(&mut node, client.get_mut())?;
     client.get_mut().flush()
 }

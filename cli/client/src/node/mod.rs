@@ -43,6 +43,8 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_TIMEOUT: Duration = Duration::from_secs(40);
 /// The timeout for a gateway's blocks. The gateway itself reports a committee that makes none.
 const MINING_TIMEOUT: Duration = Duration::from_hours(1);
+/// The methods that change a node's state.
+const WRITES: [&str; 3] = ["synod_submit", "synod_solve", "hardhat_mine"];
 /// The error code for a request that a proxy rejects as too large.
 const TOO_LARGE: &str = codes::REQUEST_TOO_LARGE;
 /// The error code for a response that cannot be parsed.
@@ -85,8 +87,8 @@ pub struct Node {
     pub(crate) checks: Arc<Checks>,
     /// True if the user listed all candidate nodes explicitly. Payments are then submitted to each of them.
     pub(crate) uses_all: bool,
-    /// The connection pool. If `None`, each call opens its own connection.
-    pool: Option<Pool>,
+    /// The connections that reads reuse.
+    pool: Pool,
     timeout: Duration,
     /// A cancellation flag that this client uses instead of the global [`INTERRUPTED`].
     abandoned: Option<Arc<AtomicBool>>,
@@ -112,14 +114,12 @@ pub enum CallError {
 impl Node {
     /// Creates a client for the given node.
     pub fn new(located: Located) -> Self {
-        // A new connection to another machine may cost a TLS handshake, and the wait for a dead address.
-        let pool = (!located.url.is_loopback()).then(Pool::default);
         Self {
             candidates: vec![located],
             current: AtomicUsize::new(0),
             checks: Arc::default(),
             uses_all: false,
-            pool,
+            pool: Pool::default(),
             timeout: CALL_TIMEOUT,
             abandoned: None,
             next_request: AtomicU64::new(1),
@@ -129,7 +129,7 @@ impl Node {
     /// Creates a client that reuses the connections in `pool`. Setting `abandoned` aborts its calls.
     pub fn pooled(url: Url, pool: Pool, timeout: Duration, abandoned: Arc<AtomicBool>) -> Self {
         let node = Self::new(Located { url, how_to_start: String::new() });
-        Self { pool: Some(pool), timeout, abandoned: Some(abandoned), ..node }
+        Self { pool, timeout, abandoned: Some(abandoned), ..node }
     }
 
     /// Returns the URL of the node that is currently queried.
@@ -363,15 +363,15 @@ impl Node {
     fn post(&self, method: &str, request: &[u8], timeout: Duration) -> Result<Vec<u8>, CallError> {
         let time_limit = RequestTimeout::of(timeout).with_cancel_flag(self.interrupt_flag());
         let url = self.url();
-        // A server may close an idle connection just as it is used. A read is then repeated, but a submission cannot be:
-        // the node could reject the repetition of a transaction that it has taken.
-        let response = match &self.pool {
-            Some(pool) if method != "synod_submit" => match pool.post(url, request, time_limit) {
+        // A server may close an idle connection just as it is used. A read is then repeated, but a write cannot be: the
+        // node could reject the repetition of a transaction that it has taken, or mine twice.
+        let response = if WRITES.contains(&method) {
+            http::post(url, request, time_limit)
+        } else {
+            match self.pool.post(url, request, time_limit) {
                 Err(HttpError::Broken(_)) => http::post(url, request, time_limit),
                 response => response,
-            },
-            Some(pool) if url.is_loopback() => pool.post(url, request, time_limit),
-            _ => http::post(url, request, time_limit),
+            }
         };
         response.map_err(|error| self.diagnose_http_error(method, error))
     }
@@ -565,4 +565,44 @@ pub fn is_transaction_rejection(code: ErrorCode) -> bool {
 pub fn is_transient(code: ErrorCode) -> bool {
     use ErrorCode::{Busy, Internal, LimitExceeded, NotReady};
     matches!(code, Busy | Internal | LimitExceeded | NotReady)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead, BufReader, Write};
+    use std::net::TcpListener;
+
+    use super::*;
+
+    /// Starts a server that responds to each request with the number of its connection.
+    fn connection_counter() -> Node {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = Url::at(listener.local_addr().unwrap(), "/");
+        std::thread::spawn(move || {
+            for (number, stream) in listener.incoming().flatten().enumerate() {
+                std::thread::spawn(move || {
+                    let body = json!({"result": number}).to_string();
+                    // The requests have no parameters, so their only closing brace ends them.
+                    for _request in BufReader::new(&stream).split(b'}').map_while(Result::ok) {
+                        let response =
+                            format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+                        (&stream).write_all(response.as_bytes()).unwrap();
+                    }
+                });
+            }
+        });
+        Node::new(Located { url, how_to_start: String::new() })
+    }
+
+    #[test]
+    fn reads_share_a_connection_and_each_write_opens_its_own() {
+        let node = connection_counter();
+        let connection = |method| node.call::<u64>(method, json!([])).unwrap();
+        // A stall can outlast the pool's idle time, but not between every two reads.
+        let reads = ["synod_status"; 8].map(connection);
+        assert!(reads.array_windows().any(|[first, second]| first == second), "{reads:?}");
+
+        let last = reads[7];
+        assert_eq!(WRITES.map(connection), [last + 1, last + 2, last + 3]);
+    }
 }
