@@ -6,6 +6,7 @@
 
 use std::io::{BufRead, BufReader};
 use std::process::Child;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use synod_test_features::wait::until;
@@ -274,6 +275,20 @@ fn a_rate_limit_on_submissions_is_named_and_leaves_the_payment_pending() {
     let error = Home::connected_to(&node).run(&[&SEND[..], &["--timeout", "1"]].concat()).error(5);
     let message = error["message"].as_str().unwrap();
     assert!(message.contains("may have been sent") && message.contains("HTTP 429"), "{error}");
+}
+
+#[test]
+fn a_timeout_directly_after_a_lost_submission_says_that_it_may_have_been_sent() {
+    let node = FakeNode::start();
+    node.set_submit_faults(&[SubmitFault::Hold]);
+    let home = Home::connected_to(&node);
+    let child = home.start(&[&SEND[..], &["--timeout", "1"]].concat());
+    node.wait_for_hold();
+    // The timeout must expire while the submission is open.
+    std::thread::sleep(Duration::from_secs(1));
+    node.release();
+    let error = ran(child.output_in_time()).error(5);
+    assert!(error["message"].as_str().unwrap().contains("may have been sent"), "{error}");
 }
 
 #[test]

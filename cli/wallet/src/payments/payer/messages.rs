@@ -330,11 +330,12 @@ impl Payer<'_> {
         if matches!(found.code.as_str(), codes::UNDECIDED | codes::NO_BLOCK | codes::PASSED_OVER)
             && !is_included
         {
-            if let Some(problem) = &self.latest.problem {
-                found = DelayDiagnosis::new(problem.code(), problem.to_string(), Remedy::AsHinted);
-            } else if let Some(problem) = &self.latest.submission_problem {
+            if let Some(submission_problem) = &self.latest.submission_problem {
+                let problem = self.latest.problem.as_ref().unwrap_or(submission_problem);
                 let reason = format!("it may have been sent, but no node has confirmed that: {problem}");
                 found = DelayDiagnosis::new(problem.code(), reason, Remedy::AsHinted);
+            } else if let Some(problem) = &self.latest.problem {
+                found = DelayDiagnosis::new(problem.code(), problem.to_string(), Remedy::AsHinted);
             } else if let Some(refusal) = refusal {
                 found.reason = format!("{}; {refusal}", found.reason);
             }
