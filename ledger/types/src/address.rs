@@ -53,9 +53,11 @@ pub fn parse_address(text: &str) -> Result<Address, AddressError> {
     }
     let has_upper = digits.bytes().any(|byte| byte.is_ascii_uppercase());
     let has_lower = digits.bytes().any(|byte| byte.is_ascii_lowercase());
-    let expected = format_address(&address);
-    if has_upper && has_lower && text != expected {
-        return Err(AddressError::Checksum { expected });
+    if has_upper && has_lower {
+        let expected = format_address(&address);
+        if text != expected {
+            return Err(AddressError::Checksum { expected });
+        }
     }
     Ok(address)
 }
