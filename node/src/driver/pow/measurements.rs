@@ -11,6 +11,7 @@ use crossbeam_channel::Sender;
 use synod_consensus_core::pow::{Outcome, ProofOfWork};
 use synod_consensus_core::{Input, Peer};
 use synod_network::{Network, PeerName};
+use tokio::sync::mpsc;
 
 use super::peer_clocks::PeerClocks;
 use crate::driver::clock::Clock;
@@ -21,6 +22,8 @@ use crate::driver::peers::PeerTable;
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// How often each peer's clock is read. A request times out within this period, so few are open at once.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(10);
+/// The number of new connections that can wait for their first reading.
+pub(in crate::driver) const NEW_PEER_QUEUE: usize = 16;
 
 #[derive(Clone)]
 pub(in crate::driver) struct PeerMeasurer {
@@ -33,10 +36,18 @@ pub(in crate::driver) struct PeerMeasurer {
 
 impl PeerMeasurer {
     /// Reports measurements to the consensus thread until the future is dropped.
-    pub(in crate::driver) async fn run(self) {
+    pub(in crate::driver) async fn run(self, mut new_peers: mpsc::Receiver<(PeerName, Peer)>) {
         let mut clock_requests: BTreeMap<Peer, Instant> = BTreeMap::new();
         loop {
-            synod_network::ticks::sleep(CHECK_INTERVAL).await;
+            tokio::select! {
+                () = synod_network::ticks::sleep(CHECK_INTERVAL) => {}
+                // The status shows this reading at once. The next check still reads the clock, because this reading
+                // may reach the consensus thread before the connection does.
+                Some((name, peer)) = new_peers.recv() => {
+                    crate::tasks::spawn(self.clone().read_clock(name, peer));
+                    continue;
+                }
+            }
             clock_requests.retain(|_, sent| sent.elapsed() < CLOCK_INTERVAL);
             self.peer_clocks.retain(|name| self.peers.connection_number(name).is_some());
             for info in self.network.peers() {

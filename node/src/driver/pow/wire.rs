@@ -18,6 +18,7 @@ use synod_network::{
     Class, Demerit, GossipId, Network, NetworkEvent, NetworkEvents, PeerName, Subject, Topic, Verdict,
 };
 use synod_types::hash::sha256;
+use tokio::sync::mpsc;
 
 use super::held_gossip::{HeldGossip, HeldMessage};
 use crate::driver::clock::Clock;
@@ -50,6 +51,8 @@ pub(in crate::driver) struct PowReader<D> {
     pub(in crate::driver) network: Network,
     /// The mapping between peer IDs and connection numbers.
     pub(in crate::driver) peers: PeerTable,
+    /// The new connections, whose clocks are read at once.
+    pub(in crate::driver) new_peers: mpsc::Sender<(PeerName, Peer)>,
     /// The proof-of-work rules and limits against which messages are checked.
     pub(in crate::driver) config: pow::Config,
     pub(in crate::driver) held_blocks: HeldBlocks,
@@ -82,6 +85,7 @@ impl<D: TransactionHandler> PowReader<D> {
                     self.send_to_consensus(Input::Disconnected(old));
                 }
                 self.send_to_consensus(Input::Connected(number));
+                let _ = self.new_peers.try_send((peer, number));
             }
             NetworkEvent::Disconnected { peer } => {
                 tracing::info!(%peer, "peer disconnected");

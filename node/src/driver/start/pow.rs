@@ -9,7 +9,7 @@ use synod_consensus_core::{Durable, Input, Replica};
 use synod_log::disk::Disk;
 use synod_log::{LogOptions, Salt};
 use synod_types::Genesis;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 
 use super::parts::{ConsensusHandles, ConsensusParts, ConsensusWorkers, prove_through};
 use crate::config::Config;
@@ -20,7 +20,7 @@ use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread};
 use crate::driver::maintenance::scrubber;
 use crate::driver::ordering::{OrderingInbox, OrderingInputs, OrderingThread};
 use crate::driver::pow::execution::MiningExecutor;
-use crate::driver::pow::measurements::PeerMeasurer;
+use crate::driver::pow::measurements::{NEW_PEER_QUEUE, PeerMeasurer};
 use crate::driver::pow::miner::OwnMiner;
 use crate::driver::pow::outlet::PowOutlet;
 use crate::driver::pow::peer_clocks::PeerClocks;
@@ -73,7 +73,8 @@ pub(in crate::driver) fn start(
         peer_clocks: Arc::clone(&rpc_backend.peer_clocks),
         ordering: inputs.answers.clone(),
     };
-    spawn_until_stop(shared.stop.clone(), measurer.run());
+    let (new_peers, new_peer_queue) = mpsc::channel(NEW_PEER_QUEUE);
+    spawn_until_stop(shared.stop.clone(), measurer.run(new_peer_queue));
     let reward_to = if config.mining.enabled { config.mining.reward_to } else { None };
     let execution = ExecutionThread {
         context: shared.ledger_context(stores.ledger, inputs.answers),
@@ -91,6 +92,7 @@ pub(in crate::driver) fn start(
         events,
         network: shared.network.clone(),
         peers: shared.peers.clone(),
+        new_peers,
         config: rules,
         held_blocks: ordering.outlet.writer.held_blocks.clone(),
         ordering: inputs.network,
