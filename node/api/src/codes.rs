@@ -166,6 +166,7 @@ codes! {
         FOREIGN_UNIT = "foreign_unit", "an amount or a column may name another asset or unit";
         FILE_TOO_LONG = "file_too_long", "the file exceeds the size limit";
         TOO_MANY_ROWS = "too_many_rows", "the file has too many rows";
+        RUN_PENDING = "run_pending", "no longer reported";
         UNKNOWN_RUN = "unknown_run", "no run has the name";
         SEVERAL_RUNS = "several_runs", "several accounts have a run with the name";
         MIXED_ROWS = "mixed_rows", "the rows need separate decisions";
