@@ -199,7 +199,6 @@ impl NextCommittee<'_> {
         let ordering = &self.change.ordering;
         let lacks = |member: &&ReadyMemberView| match member.answer {
             MemberAnswer::Answered => !member.orderings.contains(ordering),
-            MemberAnswer::OldRelease => true,
             MemberAnswer::NotConnected => false,
         };
         // A member that leaves can be updated later.
@@ -289,9 +288,6 @@ impl NextCommittee<'_> {
                 Ok(candidate) => candidate.height,
                 Err(problem) => return Some(format!("{name} joins with this change, and {problem}")),
             },
-            Some(report) if report.answer == MemberAnswer::OldRelease => {
-                return Some(format!("{name} runs a release before 0.8.0, and must be upgraded"));
-            }
             Some(report) if report.answer != MemberAnswer::Answered => {
                 return Some(format!("{name} does not respond"));
             }
@@ -487,8 +483,12 @@ mod tests {
             }
         };
         assert_eq!(outdated("fast-paxos", &newer).unwrap(), "the release of node0 does not know fast-paxos");
-        let old = outdated("zab", &|view| view.members[2].answer = MemberAnswer::OldRelease);
-        assert_eq!(old.unwrap(), "the release of node2 does not know zab");
+    }
+
+    #[test]
+    fn a_member_that_a_node_of_0_9_0_reports_as_old_counts_as_not_connected() {
+        let answer: MemberAnswer = serde_json::from_str(r#""old_release""#).unwrap();
+        assert_eq!(answer, MemberAnswer::NotConnected);
     }
 
     #[test]

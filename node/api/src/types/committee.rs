@@ -125,9 +125,9 @@ pub struct FollowerView {
 pub enum MemberAnswer {
     /// The member responded.
     Answered,
-    /// The member's release does not support the request.
-    OldRelease,
-    /// The member is not connected, is stalled, or did not respond in time.
+    /// The member is not connected, is stalled, or did not respond in time. A node of release 0.9.0 reports
+    /// `old_release` for a member that rejects the request's protocol.
+    #[serde(alias = "old_release")]
     NotConnected,
 }
 

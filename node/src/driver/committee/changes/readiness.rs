@@ -126,10 +126,10 @@ impl ReadinessSurvey {
                 .then(|| own_readiness(&self.shared_epoch, &self.epochs, &self.evidence_folder));
             answers.spawn(async move {
                 let response = match own {
-                    Some(own) => Ok(own),
+                    Some(own) => Some(own),
                     None => match current.members.peer(member) {
                         Some(peer) => request_readiness(&network, peer).await,
-                        None => Err(MemberAnswer::NotConnected),
+                        None => None,
                     },
                 };
                 (member, response)
@@ -137,26 +137,24 @@ impl ReadinessSurvey {
         }
         let (candidates, mut capabilities) =
             tokio::join!(self.candidates(), self.query_capabilities(&current));
-        let response: BTreeMap<MemberIndex, Result<ReadinessResponse, MemberAnswer>> =
+        let response: BTreeMap<MemberIndex, Option<ReadinessResponse>> =
             answers.join_all().await.into_iter().collect();
         // Include this node's own evidence, because a follower can also detect misbehaviour.
         let own = self.evidence_folder.proofs();
         let caught = response.values().flatten().flat_map(|response| &response.caught).chain(&own);
         let caught = self.verify_evidence(caught.collect()).await?;
         let record = current.committee().record();
-        let member = |(index, response): (MemberIndex, Result<ReadinessResponse, MemberAnswer>)| {
+        let member = |(index, response): (MemberIndex, Option<ReadinessResponse>)| {
             let member = &record.members[usize::from(index.0)];
             // A member that connects between the two requests must not appear to support no rules.
-            let response = response.and_then(|response| {
-                if capabilities.contains_key(&index) { Ok(response) } else { Err(MemberAnswer::NotConnected) }
-            });
+            let response = response.filter(|_| capabilities.contains_key(&index));
             let CapabilityReport { rules, followers, has_tokens } =
                 capabilities.remove(&index).unwrap_or_default();
             let index = index.0;
             let name = member.name.clone();
             let key = member.key;
             match response {
-                Ok(ReadinessResponse { stand, orderings, .. }) => ReadyMemberView {
+                Some(ReadinessResponse { stand, orderings, .. }) => ReadyMemberView {
                     index,
                     name,
                     key,
@@ -168,11 +166,11 @@ impl ReadinessSurvey {
                     followers,
                     has_tokens,
                 },
-                Err(answer) => ReadyMemberView {
+                None => ReadyMemberView {
                     index,
                     name,
                     key,
-                    answer,
+                    answer: MemberAnswer::NotConnected,
                     orderings: Vec::new(),
                     votes: false,
                     height: None,
@@ -263,11 +261,12 @@ impl ReadinessSurvey {
     }
 }
 
-/// Sends a readiness request to a peer, retrying until the timeout while the peer is busy.
+/// Sends a readiness request to a peer, retrying until the timeout while the peer is busy. Returns `None` if the
+/// peer gives no valid response.
 pub(in crate::driver) async fn request_readiness(
     network: &Network,
     peer: PeerName,
-) -> Result<ReadinessResponse, MemberAnswer> {
+) -> Option<ReadinessResponse> {
     let asking = async {
         loop {
             let query = Bytes::from_static(QUERY);
@@ -277,17 +276,14 @@ pub(in crate::driver) async fn request_readiness(
             }
         }
     };
-    let answer = timeout(TIMEOUT, asking).await.unwrap_or(Err(RequestError::TimedOut));
-    let answer = answer.map_err(|error| match error {
-        RequestError::Unsupported => MemberAnswer::OldRelease,
-        _ => MemberAnswer::NotConnected,
-    })?;
+    let answer = timeout(TIMEOUT, asking).await.ok()?.ok()?;
     let response = codec::decode::<ReadinessResponse, ANSWER_LIMIT>(&answer).ok();
     let is_bounded = |response: &ReadinessResponse| {
         response.orderings.len() <= ORDERINGS && response.caught.len() <= SHARED_PROOFS_LIMIT
     };
-    response.filter(is_bounded).ok_or_else(|| {
+    let response = response.filter(is_bounded);
+    if response.is_none() {
         network.demote(peer, Demerit::Invalid);
-        MemberAnswer::NotConnected
-    })
+    }
+    response
 }

@@ -194,16 +194,13 @@ impl BackupInquiry {
             () = sleep(tick) => return Duration::ZERO,
         };
         let began = Instant::now();
-        match answer {
-            Ok(certificates) => self.check_response(certificates).await,
-            Err(RequestError::Unsupported) => {}
-            Err(_) => {
-                asked.remove(&peer);
-                sleep(tick).await;
-                return began.elapsed();
-            }
+        if let Ok(certificates) = answer {
+            self.check_response(certificates).await;
+            answered.insert(peer);
+        } else {
+            asked.remove(&peer);
+            sleep(tick).await;
         }
-        answered.insert(peer);
         began.elapsed()
     }
 
