@@ -574,6 +574,12 @@ pub(crate) mod tests {
     }
 
     #[test]
+    fn a_cancun_network_accepts_transactions_without_a_chain_id() {
+        let options = Options { fork: Some(ForkName::Cancun), ..options() };
+        assert!(genesis(&options, B256::ZERO).unprotected_transactions);
+    }
+
+    #[test]
     fn imported_accounts_are_recovered_from_the_genesis() {
         let [(_, unchanged), (_, changed), ..] = test_accounts::dev_accounts()[..] else { panic!("too few") };
         let differing = ImportedAccounts {
