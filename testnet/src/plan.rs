@@ -77,8 +77,8 @@ pub struct Options {
     /// The chain id. If `None`, it is derived from the genesis salt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chain_id: Option<u64>,
-    /// The EVM hard fork, or `None` for the newest. Choosing Cancun also leaves newer features out of the
-    /// genesis.
+    /// The EVM hard fork, or `None` for the newest. Choosing Cancun also leaves payment names and the CREATE2
+    /// deployer out of the genesis.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fork: Option<ForkName>,
     /// The chain rule `code_bytes`: the maximum size of a contract's code. `None` means 24 KiB.
@@ -354,7 +354,7 @@ fn genesis(options: &Options, salt: B256) -> Genesis {
         pow,
         testnet: true,
         fork,
-        unprotected_transactions: has_new_rules,
+        unprotected_transactions: true,
         consortium: options.consortium.clone(),
         payment_names: has_new_rules && !options.no_payment_names,
         left_out: None,
