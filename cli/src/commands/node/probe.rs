@@ -1,11 +1,12 @@
 //! `synod node --probe`: checks the readiness of the node that runs in a data directory.
 //!
-//! Another node or another program may listen at the configured address. A response therefore counts only if the
-//! directory is locked, and if the response states the instance id in the lock file, or none. A node states none if
-//! it could not store its id, for example on a full disk. The check needs neither a password nor a token.
+//! Another node or another program may listen at the configured address. The probe therefore accepts a response only
+//! if a running node holds the directory's lock, and the instance id in the response's header matches the id in the
+//! lock file. A response without that header is also accepted, because a node omits the header if it could not store
+//! its id, for example on a full disk. The check needs neither a password nor an access token.
 //!
-//! A node with tokens gives its reason only to a caller that has one. The token never changes the verdict, so a token that
-//! cannot be read or sent safely causes only a warning.
+//! A node that requires access tokens reveals why it is not ready only to an authenticated caller. The token does not
+//! affect whether the probe passes, so a token that cannot be read or sent safely causes only a warning.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -109,7 +110,7 @@ fn instance_id_in(head: &str) -> Option<&str> {
     headers.find(|(name, _)| name.eq_ignore_ascii_case(INSTANCE_HEADER)).map(|(_, id)| id.trim())
 }
 
-/// Fails if the responder at `web`, which `stated` an instance id or none, is not the node in `folder`.
+/// Fails if the responder at `web` is not the node in `folder`. `stated` is the instance id in its response, if any.
 fn check_responder(context: &Context, folder: &Path, web: SocketAddr, stated: Option<&str>) -> Outcome<()> {
     let url = local_url(web);
     let directory = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
