@@ -10,7 +10,7 @@ use synod_types::{Epoch, UnixMillis};
 use super::clock::Clock;
 
 /// The maximum number of leader changes, and of reverted blocks, that are kept.
-const KEPT: usize = 50;
+const MAX_ENTRIES: usize = 50;
 /// The reasons for leader changes that are counted, with their metric labels. The first leader does not count
 /// as a change.
 const COUNTED: [(LeaderReason, &str); 5] = [
@@ -53,7 +53,7 @@ impl RecentChanges {
         let lost = &mut self.lock().view.lost;
         lost.retain(|old| newest.iter().all(|new| new.block.hash != old.block.hash));
         lost.splice(..0, newest);
-        lost.truncate(KEPT);
+        lost.truncate(MAX_ENTRIES);
     }
 
     /// Records that a member signed conflicting statements.
@@ -108,7 +108,7 @@ impl RecentChanges {
             skipped: last.map_or(0, |(old, _)| round.saturating_sub(old).saturating_sub(1)),
         };
         leaders.insert(0, change);
-        leaders.truncate(KEPT);
+        leaders.truncate(MAX_ENTRIES);
         if let Some(place) = COUNTED.iter().position(|(counted, _)| *counted == reason) {
             known.changes[place] += 1;
         }
@@ -145,7 +145,7 @@ mod tests {
         use LeaderReason::{Disconnected, Lied, NewEpoch, NoProgress, Renewed};
         assert_eq!(seen, [(NoProgress, 0), (Disconnected, 0), (Lied, 1), (Renewed, 3), (NewEpoch, 0)]);
         (10..200).for_each(led);
-        assert_eq!((recent.view().leaders.len(), recent.view().leaders[0].round), (KEPT, 199));
+        assert_eq!((recent.view().leaders.len(), recent.view().leaders[0].round), (MAX_ENTRIES, 199));
         assert_eq!(
             recent.leader_change_counts().map(|(_, count)| count).sum::<u64>(),
             195,
@@ -168,6 +168,6 @@ mod tests {
         recent.note_reverted((1..=99).map(block), UnixMillis(1));
         recent.note_reverted((97..=98).map(block), UnixMillis(2));
         let lost: Vec<_> = recent.view().lost.iter().map(|it| (it.block.height.0, it.at.0)).collect();
-        assert_eq!((&lost[..4], lost.len()), (&[(98, 2), (97, 2), (99, 1), (96, 1)][..], KEPT));
+        assert_eq!((&lost[..4], lost.len()), (&[(98, 2), (97, 2), (99, 1), (96, 1)][..], MAX_ENTRIES));
     }
 }

@@ -32,7 +32,7 @@ use crate::serving::client::Client;
 use crate::serving::stream::SMALL_RESPONSE_BYTES;
 
 /// The time after which a filter that its client has not polled is removed.
-pub(super) const KEPT: Duration = Duration::from_mins(5);
+pub(super) const IDLE_TIMEOUT: Duration = Duration::from_mins(5);
 /// The number of blocks that a filter reads from the backend per query.
 const STEPS: usize = 64;
 /// The bytes of a hash in a JSON list, rounded up.
@@ -283,7 +283,7 @@ impl Filters {
 
     fn add(&self, filter: Filter) -> Result<String, ApiError> {
         let mut table = self.table();
-        table.retain(|_, kept| filter.asked_at.duration_since(kept.asked_at) < KEPT);
+        table.retain(|_, kept| filter.asked_at.duration_since(kept.asked_at) < IDLE_TIMEOUT);
         let fit = |owner: Option<&Client>, shares: usize| {
             let kept = table.values().filter(|kept| owner.is_none_or(|owner| kept.owner == *owner));
             let (count, bytes) = kept.fold((1, filter.memory_bytes()), |(count, bytes), kept| {
@@ -303,8 +303,10 @@ impl Filters {
     /// Returns the position from which a filter's next poll continues, and resets the filter's expiry timer.
     fn touch_and_get_position(&self, name: &str) -> Result<FilterPosition, ApiError> {
         let mut table = self.table();
-        let filter =
-            table.get_mut(name).filter(|kept| kept.asked_at.elapsed() < KEPT).ok_or_else(not_found)?;
+        let filter = table
+            .get_mut(name)
+            .filter(|kept| kept.asked_at.elapsed() < IDLE_TIMEOUT)
+            .ok_or_else(not_found)?;
         filter.asked_at = Instant::now();
         Ok(match &filter.follows {
             Follows::Blocks(cursor) => FilterPosition::Blocks(cursor.clone()),
@@ -429,8 +431,8 @@ mod tests {
         assert_eq!(add([127, 0, 0, 1], now).unwrap_err().code, ErrorCode::LimitExceeded);
         assert!(filters.touch_and_get_position(&first).is_ok());
         // Later, only the filter with a recent request and the new one are left.
-        filters.table().get_mut(&first).unwrap().asked_at = now + KEPT;
-        add([127, 0, 0, 1], now + KEPT).unwrap();
+        filters.table().get_mut(&first).unwrap().asked_at = now + IDLE_TIMEOUT;
+        add([127, 0, 0, 1], now + IDLE_TIMEOUT).unwrap();
         assert_eq!(filters.table().len(), 2);
         assert!(filters.touch_and_get_position("0x1").is_err());
     }

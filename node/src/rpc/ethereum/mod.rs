@@ -100,7 +100,7 @@ pub(super) fn limit_descriptions() -> Vec<(&'static str, String)> {
             "reverted events that can be reported as removed",
             format!("those of {} blocks, {} MiB", log_cache::MAX_BLOCKS, mib(log_cache::MAX_BYTES)),
         ),
-        ("lifetime of a filter that is not polled", format!("{} s", filters::KEPT.as_secs())),
+        ("lifetime of a filter that is not polled", format!("{} s", filters::IDLE_TIMEOUT.as_secs())),
         (
             "requests kept for `synod_failed_calls`",
             format!(
