@@ -222,7 +222,7 @@ impl<C: Chain> World<C> {
             self.check_sent_votes_are_durable((now.0 / 1000 / AUDIT_MS) as usize % self.processes.len());
         }
         if self.judges.values().any(|judge| judge.worthless() > 0) {
-            self.report_violation("A9", "evidence does not hold when a stranger checks it".to_owned());
+            self.report_violation("A9", "evidence fails verification by a third party".to_owned());
         }
         if let Some(named) =
             self.proven_byzantine_members().into_iter().find(|member| self.is_honest(*member))

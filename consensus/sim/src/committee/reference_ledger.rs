@@ -63,7 +63,7 @@ impl Books {
             return Err(complaint("A4", format!("the accounts hold {total} after block {}", block.hash)));
         }
         match block.executed.iter().find(|transfer| !self.submitted.contains(transfer)) {
-            Some(stranger) => Err(complaint("A2", format!("nobody submitted {stranger:?}"))),
+            Some(transfer) => Err(complaint("A2", format!("nobody submitted {transfer:?}"))),
             None => Ok(()),
         }
     }
