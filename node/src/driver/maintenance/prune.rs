@@ -129,9 +129,7 @@ impl SnapshotMaker {
         let floor = self.floor.blocks;
         let base = self.base_snapshot(self.floor.blocks);
         let mut below: Option<Height> = None;
-        for three in heights.windows(3) {
-            let height = three[0];
-            let next = three[1];
+        for &[height, next, _] in heights.array_windows() {
             let is_needed_later = self.config.storage.prunes()
                 && height > floor
                 && below.is_none_or(|below| next.0 - below.0 > self.blocks_above(floor) / 4);
