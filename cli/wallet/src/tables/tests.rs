@@ -395,6 +395,39 @@ fn an_amount_column_without_numbers_does_not_yield_to_another() {
 }
 
 #[test]
+fn a_blank_column_of_money_is_a_rival_of_the_amounts() {
+    let list = |titles: &str, blank: &str| format!("to,{titles}\n@a,{blank},7\n@b,{blank},8");
+    for titles in [
+        "Due,Amount paid",
+        "Due,Amount",
+        "Amount due,Amount",
+        "Unpaid,Value",
+        "To be paid,Amount",
+        "Balance (SYN),Invoice amount",
+        "Net pay,Gross amount",
+    ] {
+        for blank in ["", "-", "nil"] {
+            assert_rejected(&list(titles, blank), "several columns may hold amounts");
+        }
+    }
+    assert_eq!(table(&list("Due,Amount", ""), None, Some("Amount")).unwrap().rows.len(), 2);
+
+    for title in ["Paid", "Paid out", "Invoice", "Due date", "Payment status", "Payment note", "Phone", ""] {
+        assert_eq!(amounts(&list(&format!("{title},Amount"), ""), None), ["7", "8"], "{title}");
+    }
+}
+
+#[test]
+fn amounts_with_a_title_such_as_paid_must_be_chosen() {
+    for title in ["Amount paid", "Paid amount", "Amount sent", "Value paid"] {
+        let text = format!("to,Offen,{title}\n@a,,7");
+        assert_rejected(&text, "may have been paid already");
+        assert_eq!(table(&text, None, Some(title)).unwrap().rows.len(), 1, "{title}");
+    }
+    assert_eq!(amounts("to,Amount to be paid\n@a,7", None), ["7"]);
+}
+
+#[test]
 fn a_paid_row_is_recognised_by_its_cells() {
     let list =
         |title: &str, first: &str, second: &str| format!("to,amount,{title}\n@a,7,{first}\n@b,8,{second}");
