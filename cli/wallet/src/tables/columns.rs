@@ -171,19 +171,35 @@ impl Columns<'_> {
         }
 
         candidates.retain(|column| titled.contains(column) || !self.is_harmless(*column));
-        // An empty `Amount due` means that nothing is owed, so it must not yield to the numbers under `Amount paid`.
+        // An empty `Due` means that nothing is owed, so it must not yield to the numbers in another column.
         if candidates.iter().any(|column| titled.contains(column)) {
-            let is_rival = |column: &usize| !AMOUNT_DETAILS.contains(&self.titles[*column].as_str());
-            candidates.extend(titled.iter().copied().filter(is_rival));
+            let mut rivals = self.titled(|title| !AMOUNT_DETAILS.contains(&title));
+            rivals.retain(|column| titled.contains(column) || self.may_say_nothing_is_owed(*column));
+            candidates.extend(rivals);
             candidates.sort_unstable();
             candidates.dedup();
         }
         match (&titled[..], &candidates[..]) {
             ([column, ..], []) => Ok(*column),
+            (_, [column]) if titles::is_closed_status(&self.titles[*column]) => {
+                Err(self.choice_error("these amounts may have been paid already", candidates))
+            }
             (_, [column]) if titled.contains(column) => Ok(*column),
             (_, [] | [_]) => Err(self.choice_error("no column of numbers is called amount", candidates)),
             _ => Err(self.choice_error("several columns may hold amounts", candidates)),
         }
+    }
+
+    /// Returns true if a column is blank, and has a title such as `Due` or `Balance`. A blank `Paid` or `Payment date` is
+    /// harmless, because it is filled in after the payment.
+    fn may_say_nothing_is_owed(&self, column: usize) -> bool {
+        let title = &self.titles[column];
+        let is_blank = |cell: &str| cell.is_empty() || list_contains_word("- – — n/a nil none", cell);
+        let is_harmless = titles::is_label(title)
+            || titles::is_closed_status(title)
+            || has_any_word(title, NOTES)
+            || has_any_word(title, "date status method type by tx hash");
+        titles::may_describe_money(title) && !is_harmless && self.cells(column).all(is_blank)
     }
 
     /// Returns true if a column's numbers label or count the rows, or are part of a remark such as `10 GB`.

@@ -99,7 +99,7 @@ pub(super) fn is_amount_title(title: &str) -> bool {
 
 /// Returns true if `title` has a word that describes money, as `Paid` and `Remaining` do.
 pub(super) fn may_describe_money(title: &str) -> bool {
-    [PLAIN_WORDS, CLOSED, "balance fee tax"].iter().any(|list| has_any_word(title, list))
+    [PLAIN_WORDS, CLOSED, "balance fee tax unpaid"].iter().any(|list| has_any_word(title, list))
 }
 
 /// Returns true if `title` leaves no doubt that its addresses are those of a token, a payer or a note. A single word such
