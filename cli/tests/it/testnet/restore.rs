@@ -2,16 +2,19 @@
 //! snapshots.
 
 use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
 
 use serde_json::{Value, json};
 use synod_test_features::wait::until;
 use synod_testnet::wallet_copy::WalletLock;
+use synod_wallet::{Endpoint, U256, Wallet};
 
 use crate::support;
 use crate::support::Home;
 use crate::support::deadline::WaitInTime;
 use crate::support::net::Net;
 use crate::support::node::FakeNode;
+use crate::support::wallet_fixture::{WalletFixture, person};
 
 /// An account that Hardhat and anvil fund.
 const HARDHAT: &str = "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266";
@@ -115,6 +118,47 @@ fn a_network_is_neither_saved_nor_restored_while_a_command_uses_the_wallet() {
     for arguments in [["testnet", "restore", "saved"], ["testnet", "snapshot", "later"]] {
         assert_eq!(net.assert_fails_with(&arguments, "payment records")["code"], "busy");
     }
+}
+
+#[test]
+fn a_killed_restore_is_not_rolled_back_while_a_command_uses_the_wallet() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
+    net.json(&["testnet", "down"]);
+    let root = net.0.path().join("testnet");
+    let records = net.0.path().join("records");
+    std::fs::write(&records, "restored").unwrap();
+    std::fs::write(root.join("exchange.json"), r#"[{"path": "records", "existed": false}]"#).unwrap();
+
+    let command = WalletLock::shared(&root).unwrap();
+    assert_eq!(net.assert_fails_with(&["testnet", "down"], "payment records")["code"], "busy");
+    assert!(records.exists());
+
+    drop(command);
+    net.json(&["testnet", "down"]);
+    assert!(!records.exists());
+}
+
+#[test]
+fn the_library_locks_the_wallet_only_during_a_payment() {
+    let fixture = WalletFixture::open(false);
+    let genesis_hash = fixture.json("chain status")["genesis_hash"].as_str().unwrap().parse().unwrap();
+    let nodes = [Endpoint::new(&fixture.proxy.url).unwrap()];
+    let wallet = Wallet::open(fixture.home.folder(), &nodes, genesis_hash).unwrap();
+    let root = fixture.home.folder().join("testnet");
+    std::fs::create_dir_all(&root).unwrap();
+
+    let was_locked = Arc::new(OnceLock::new());
+    let seen_by_proxy = Arc::clone(&was_locked);
+    let root_for_proxy = root.clone();
+    fixture.proxy.respond_with(move |call| {
+        if call.method == "synod_submit" {
+            seen_by_proxy.get_or_init(|| WalletLock::try_exclusive(&root_for_proxy).is_err());
+        }
+        call.forward()
+    });
+    wallet.pay_once(&wallet.key("dev1", "").unwrap(), "invoice", person(0), U256::ONE).unwrap();
+    assert_eq!(was_locked.get(), Some(&true));
+    until("the lock to be free", || WalletLock::try_exclusive(&root).is_ok());
 }
 
 #[test]
