@@ -29,7 +29,7 @@ use synod_node::driver::forget_journal_identity;
 use synod_node::home::GENESIS_FILE;
 use synod_node::rpc::tokens::DefaultTokensFile;
 
-use crate::atomic_replace::{Exchange, sync};
+use crate::atomic_replace::{Exchange, remove_temporary_files, sync};
 use crate::copying::{Zeros, copy, ensure_space_for_restore, sizes, sync_folders};
 use crate::error::TestnetError;
 use crate::folder::{Endpoints, Folder, SNAPSHOTS, file_error, read_json, write_json};
@@ -224,15 +224,20 @@ impl Testnet {
     /// chain is put back.
     ///
     /// # Errors
-    /// Fails if a node does not stop, or if a file cannot be moved.
+    /// Fails if a node does not stop, if a file cannot be moved, or if a rollback is due while a command uses the
+    /// wallet's records.
     pub(crate) fn recover_interrupted_restore(&self, folder: &Folder) -> Result<(), TestnetError> {
         let exchange = Exchange::of(self.root());
-        if exchange.is_unfinished() {
-            if folder.endpoints().is_ok_and(|endpoints| stopped_nodes(&endpoints).is_empty()) {
-                return exchange.commit_replacement();
-            }
-            self.stop_all(folder, true)?;
+        if !exchange.is_unfinished() {
+            return remove_temporary_files(self.root());
         }
+        if folder.endpoints().is_ok_and(|endpoints| stopped_nodes(&endpoints).is_empty()) {
+            return exchange.commit_replacement();
+        }
+
+        // The rollback replaces the wallet's records, as the restore did.
+        let _wallet_lock = WalletLock::try_exclusive(self.root())?;
+        self.stop_all(folder, true)?;
         exchange.roll_back()
     }
 
