@@ -1,6 +1,7 @@
 //! The context that is passed to every command. It provides the output, the home directory and the node to
 //! query.
 
+use std::fs::File;
 use std::io::{BufRead, IsTerminal, Write};
 use std::path::PathBuf;
 use std::sync::OnceLock;
@@ -11,7 +12,7 @@ use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_client::Check;
 use synod_client::failure::{Exit, Failure, Outcome};
-use synod_testnet::wallet_copy::WalletLock;
+use synod_files::wallet_lock;
 use synod_types::{B256, Genesis};
 use synod_wallet::home::Home;
 use synod_wallet::home::network::{Network, Pin, Pinned, proven_folder, root_of_trust};
@@ -45,7 +46,7 @@ pub(crate) struct Context {
     /// False if the command examines the nodes themselves, and so must not query a test network's gateway.
     prefers_gateway: bool,
     /// Keeps a test network from saving or restoring the wallet's records, from the first session until the command ends.
-    wallet_lock: OnceLock<Option<WalletLock>>,
+    wallet_lock: OnceLock<Option<File>>,
 }
 
 /// A node that has responded to a status request. It may belong to any network.
@@ -325,7 +326,7 @@ impl Context {
     /// Fails if the home directory is unknown.
     pub(crate) fn lock_wallet_records(&self) -> Outcome<()> {
         let testnet = self.home()?.testnet();
-        self.wallet_lock.get_or_init(|| WalletLock::shared(&testnet));
+        self.wallet_lock.get_or_init(|| wallet_lock::shared(&testnet));
         Ok(())
     }
 

@@ -9,17 +9,14 @@ use std::fs::{File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use synod_files::wallet_lock;
+
 use crate::copying::{Zeros, copy, sizes};
 use crate::error::TestnetError;
 use crate::folder::{file_error, remove};
 use crate::images::NumberedCopy;
 
-/// The name of the lock file in the network's directory. It is never deleted, because a command that holds it may outlive the
-/// network.
-const LOCK_FILE: &str = "wallet-lock";
-
-/// A lock on the wallet's records, which wallet commands share, and a snapshot, restore or revert takes alone. Dropping it
-/// releases the lock.
+/// The exclusive [`wallet_lock`], which a snapshot, restore or revert takes. Dropping it releases the lock.
 #[derive(Debug)]
 pub struct WalletLock {
     _file: File,
@@ -34,21 +31,13 @@ pub struct WalletCopy {
 }
 
 impl WalletLock {
-    /// Waits for a running snapshot, restore or revert, and keeps later ones away from the records. Returns `None` if the
-    /// network's directory `root` does not exist.
-    pub fn shared(root: &Path) -> Option<Self> {
-        let file = open_lock_file(root).ok()?;
-        file.lock_shared().ok()?;
-        Some(Self { _file: file })
-    }
-
     /// Locks the records, unless a command uses them.
     ///
     /// # Errors
     /// Fails with [`TestnetError::WalletInUse`] if the lock is held, or on an I/O error.
     pub fn try_exclusive(root: &Path) -> Result<Self, TestnetError> {
-        let failed = |source: io::Error| file_error(&root.join(LOCK_FILE), source);
-        let file = open_lock_file(root).map_err(failed)?;
+        let failed = |source: io::Error| file_error(&root.join(wallet_lock::FILE), source);
+        let file = wallet_lock::open(root).map_err(failed)?;
         match file.try_lock() {
             Ok(()) => Ok(Self { _file: file }),
             Err(TryLockError::WouldBlock) => Err(TestnetError::WalletInUse),
@@ -57,7 +46,8 @@ impl WalletLock {
     }
 
     fn is_held_exclusively(root: &Path) -> bool {
-        open_lock_file(root).is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
+        wallet_lock::open(root)
+            .is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
     }
 }
 
@@ -138,10 +128,6 @@ fn replace(path: &Path, staged: &Path) -> io::Result<()> {
     moved
 }
 
-fn open_lock_file(root: &Path) -> io::Result<File> {
-    File::options().create(true).read(true).append(true).open(root.join(LOCK_FILE))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -161,7 +147,7 @@ mod tests {
     #[test]
     fn a_command_locks_the_records_of_a_network_without_a_gateway() {
         let (_home, root, paths) = home_with_records();
-        let _command = WalletLock::shared(&root).unwrap();
+        let _command = wallet_lock::shared(&root).unwrap();
         std::assert_matches!(WalletLock::try_exclusive(&root), Err(TestnetError::WalletInUse));
         assert!(WalletCopy::save(&root, 0, &paths).paths.is_empty());
     }

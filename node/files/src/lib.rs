@@ -10,6 +10,7 @@
 //! - `listing` lists directories without the metadata files of macOS.
 //! - `escape` makes untrusted text safe to display.
 //! - `full_disk` simulates a full disk on test networks.
+//! - `wallet_lock` keeps a test network from restoring payment records that are in use.
 
 pub mod escape;
 pub mod full_disk;
@@ -18,4 +19,5 @@ pub mod listing;
 pub mod password;
 pub mod read;
 pub mod version;
+pub mod wallet_lock;
 pub mod write;

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use serde_json::{Value, json};
+use synod_files::wallet_lock;
 use synod_test_features::wait::until;
 use synod_testnet::wallet_copy::WalletLock;
 use synod_wallet::{Endpoint, U256, Wallet};
@@ -114,7 +115,7 @@ fn a_network_is_neither_saved_nor_restored_while_a_command_uses_the_wallet() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
     net.json(&["testnet", "snapshot", "saved"]);
 
-    let _command = WalletLock::shared(&net.0.path().join("testnet")).unwrap();
+    let _command = wallet_lock::shared(&net.0.path().join("testnet")).unwrap();
     for arguments in [["testnet", "restore", "saved"], ["testnet", "snapshot", "later"]] {
         assert_eq!(net.assert_fails_with(&arguments, "payment records")["code"], "busy");
     }
@@ -129,7 +130,7 @@ fn a_killed_restore_is_not_rolled_back_while_a_command_uses_the_wallet() {
     std::fs::write(&records, "restored").unwrap();
     std::fs::write(root.join("exchange.json"), r#"[{"path": "records", "existed": false}]"#).unwrap();
 
-    let command = WalletLock::shared(&root).unwrap();
+    let command = wallet_lock::shared(&root).unwrap();
     assert_eq!(net.assert_fails_with(&["testnet", "down"], "payment records")["code"], "busy");
     assert!(records.exists());
 

@@ -12,6 +12,7 @@ use synod_client::node::Node;
 use synod_client::{Checked, Endpoint, Exit, Failure};
 use synod_files::keyfile::AccountKey;
 use synod_files::password::Password;
+use synod_files::wallet_lock;
 use synod_types::{Address, B256, Gas, Height, TransactionId, U256};
 
 pub use self::key::Key;
@@ -259,7 +260,9 @@ impl Wallet {
         to: Address,
         amount: U256,
     ) -> Result<Receipt, Failure> {
-        self.with_session(|session| self.pay(session, key, reference, Transfer { token: None, to, amount }))
+        self.with_locked_records(|session| {
+            self.pay(session, key, reference, Transfer { token: None, to, amount })
+        })
     }
 
     /// Pays `amount` of an ERC-20 token, in its smallest unit, with the same guarantees as
@@ -281,7 +284,7 @@ impl Wallet {
         to: Address,
         amount: U256,
     ) -> Result<Receipt, Failure> {
-        self.with_session(|session| {
+        self.with_locked_records(|session| {
             self.pay(session, key, reference, Transfer { token: Some(token), to, amount })
         })
     }
@@ -324,7 +327,7 @@ impl Wallet {
     /// # }
     /// ```
     pub fn cancel(&self, key: &Key, id: TransactionId) -> Result<(), Failure> {
-        self.with_session(|session| {
+        self.with_locked_records(|session| {
             let settings = self.settings(session, key)?;
             let mut payer = Payer::open(session, &self.home.wallet(), key.address(), &())?;
             payer.set_timeout(self.timeout);
@@ -354,7 +357,7 @@ impl Wallet {
     /// # }
     /// ```
     pub fn resolve(&self, account: Address, id: TransactionId, decision: Decision) -> Result<(), Failure> {
-        self.with_session(|session| {
+        self.with_locked_records(|session| {
             let mut payer = Payer::open(session, &self.home.wallet(), account, &())?;
             let verdict = payer.prepare_decision(id, None, decision).map_err(|error| error.failure)?;
             payer.decide(&verdict).map(drop).map_err(|error| error.failure)
@@ -375,6 +378,16 @@ impl Wallet {
     /// ```
     pub fn take_warnings(&self) -> Vec<String> {
         self.session.node.take_warnings()
+    }
+
+    /// Runs a `call` that changes payment records. Without the lock, a test network could restore the journal meanwhile.
+    /// The payment would then be submitted again without a record, and its repetition would pay twice.
+    fn with_locked_records<T>(
+        &self,
+        call: impl FnOnce(&Session) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let _lock = wallet_lock::shared(&self.home.testnet());
+        self.with_session(call)
     }
 
     /// Runs `call` in a separate session, so that one thread's failover to another node does not affect other
