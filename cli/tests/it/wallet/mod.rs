@@ -22,6 +22,7 @@ mod payments;
 mod query_counts;
 mod recovery;
 mod retries;
+mod slow_responses;
 mod stale_payments;
 mod stale_receipts;
 mod tokens;
