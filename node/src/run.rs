@@ -39,6 +39,8 @@ const SHUTDOWN_DEADLINE: Duration = Duration::from_millis(4_500);
 /// `LAST_LINES_AT_ONCE`.
 const LAST_LINES: Duration = Duration::from_secs(2);
 const LAST_LINES_AT_ONCE: Duration = Duration::from_millis(100);
+// The help text promises that a signal ends the node within 5 seconds.
+const _: () = assert!(SHUTDOWN_DEADLINE.as_millis() + LAST_LINES_AT_ONCE.as_millis() < 5_000);
 /// How often a node of a test network checks that its data directory still exists.
 const FOLDER_PAUSE: Duration = Duration::from_millis(200);
 

@@ -1,8 +1,6 @@
 //! Determines why a payment is stuck, and what the user can do about it. Raising the fee fixes only some
 //! causes.
 
-use std::time::Duration;
-
 use synod_api::codes;
 use synod_api::types::{AccountView, PoolEntry, StatusView};
 use synod_client::node::Node;
@@ -12,9 +10,6 @@ use synod_types::{TransactionId, U256};
 use crate::payments::draft::Unsigned;
 use crate::payments::error::Remedy;
 use crate::session::has_committee;
-
-/// The timeout for the status request that tests whether the node is reachable.
-pub(super) const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The reason why a payment is stuck, with a suggested remedy.
 #[derive(Debug, PartialEq, Eq)]
@@ -82,7 +77,7 @@ impl DelayDiagnosis {
 
     /// Returns the node's status, unless the node does not respond or is cut off from its network.
     fn connected_status(node: &Node) -> Result<StatusView, Box<Self>> {
-        let Ok(status) = node.status_within(STATUS_TIMEOUT) else {
+        let Ok(status) = node.status() else {
             let reason = format!("the node at {} does not answer", node.url());
             return Err(Box::new(Self::new(codes::NODE_UNREACHABLE, reason, Remedy::StartNode)));
         };

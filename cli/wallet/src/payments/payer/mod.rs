@@ -404,6 +404,7 @@ impl<'a> Payer<'a> {
         let mut report = WaitReport::new(self.output);
         let mut record = ProgressRecord::default();
         let mut stall = StallPeriod::begin(self.timeout);
+        let mut polled_at = stall.since;
         let mut last_retry = Instant::now();
         let mut fetched_count = None;
         let mut input = Input::Poll;
@@ -429,19 +430,22 @@ impl<'a> Payer<'a> {
                         stall = StallPeriod::begin(self.timeout);
                         last_retry = stall.since;
                     }
-                    let waited = stall.since.elapsed();
+                    // Only a poll that began after the deadline may end the wait. Otherwise a slow submission or
+                    // a suspended process would report a payment as pending without having looked for it.
+                    let waited = polled_at.saturating_duration_since(stall.since);
                     report.show(&self.progress_message(waited), self.expected_seconds(), has_progressed);
                     let [_, _, confirming_height] = counters;
                     let has_waited_for_chain =
                         self.engine.waits_for_chain() && waited >= self.catch_up_timeout;
                     if has_waited_for_chain
-                        || self.should_stop_waiting(&mut stall, confirming_height > 0, &mut report)
+                        || self.should_stop_waiting(&mut stall, waited, confirming_height > 0, &mut report)
                     {
                         Input::Timeout
                     } else {
                         if !has_progressed {
                             self.sleep(waited)?;
                         }
+                        polled_at = Instant::now();
                         if last_retry.elapsed() < RETRY_EVERY {
                             Input::Poll
                         } else {

@@ -14,7 +14,7 @@ use synod_types::Height;
 
 use super::Payer;
 use super::pace::BlockPace;
-use crate::payments::diagnosis::{DelayDiagnosis, STATUS_TIMEOUT};
+use crate::payments::diagnosis::DelayDiagnosis;
 use crate::payments::engine::Wait;
 use crate::payments::record::{Inclusion, Status};
 use crate::text::progress_bar;
@@ -157,17 +157,18 @@ impl Payer<'_> {
         if self.journal().status(key) == Status::Pending { Some(inclusion) } else { None }
     }
 
-    /// Returns true if the wait must end. `waits_for_depth` is true if each new block counts as progress.
+    /// Returns true if the wait must end. `waited` is the length of the stall when the last poll began, and
+    /// `waits_for_depth` is true if each new block counts as progress.
     pub(super) fn should_stop_waiting(
         &mut self,
         stall: &mut StallPeriod,
+        waited: Duration,
         waits_for_depth: bool,
         report: &mut WaitReport<'_>,
     ) -> bool {
         let height = self.latest.height.max(self.session.status.head.height);
         let new_blocks = height.0.saturating_sub(stall.height.get_or_insert(height).0);
         self.expired_timeout = stall.timeout;
-        let waited = stall.since.elapsed();
         if waited < stall.timeout {
             return false;
         }
@@ -211,7 +212,7 @@ impl Payer<'_> {
     }
 
     fn refresh_pace(&mut self) -> Option<BlockPace> {
-        let status = self.peers[self.latest.best_node].node.status_within(STATUS_TIMEOUT).ok()?;
+        let status = self.peers[self.latest.best_node].node.status().ok()?;
         let of_genesis = || Some(BlockPace::of_genesis(self.session.genesis().as_deref().ok()?));
         self.pace = BlockPace::of_status(&status).or_else(of_genesis);
         self.pace
