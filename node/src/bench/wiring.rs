@@ -8,7 +8,7 @@ use alloy_primitives::Bytes;
 use crossbeam_channel::{Receiver, Sender, bounded};
 use synod_consensus_core::agreement::{Agreement, Config as Rules, Record};
 use synod_consensus_core::committee::{
-    Certificate, Committee, FaultModel, History, MemberIndex, Payload, Validity,
+    Certificate, Committee, FaultModel, History, InvalidPayload, MemberIndex, Payload, Validity,
 };
 use synod_consensus_core::{Durable, Input, Replica};
 use synod_log::{LogOptions, Salt};
@@ -194,14 +194,10 @@ impl BenchWiring<'_> {
 struct LengthValidator;
 
 impl Validity for LengthValidator {
-    fn check(&self, payload: &Payload) -> Result<(), String> {
+    fn check(&self, payload: &Payload) -> Result<(), InvalidPayload> {
         let content = payload.bytes().len().saturating_sub(8);
         let is_whole = content > 0 && content.is_multiple_of(PAYLOAD_BYTES);
-        if is_whole {
-            Ok(())
-        } else {
-            Err(format!("{content} bytes are not a multiple of the payload length"))
-        }
+        if is_whole { Ok(()) } else { Err(InvalidPayload::PartialItem(content)) }
     }
 }
 

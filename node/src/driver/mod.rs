@@ -59,9 +59,7 @@ pub use self::committee::seat::copies::identity::{
     DirectoryIdentity, confirm_journal_identity, forget_journal_identity, unconfirmed_journal_identity,
 };
 pub use self::committee::seat::quarantine::{has_lied, is_lying, void_votes};
-pub use self::committee::{
-    InvalidPayload, check_payload, footprint_of, payload_of, payload_room, proposal_of,
-};
+pub use self::committee::{check_payload, footprint_of, payload_of, payload_room, proposal_of};
 pub use self::error::panic_message;
 pub use self::error::{NodeError, RecordsError};
 pub use self::future_blocks::{FutureBlocks, SetAsideError};

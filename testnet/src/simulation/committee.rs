@@ -19,7 +19,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use synod_consensus_core::Time;
 use synod_consensus_core::committee::{
-    Certificate, Committee, Footprint, History, MemberIndex, Payload, Validity,
+    Certificate, Committee, Footprint, History, InvalidPayload, MemberIndex, Payload, Validity,
 };
 use synod_consensus_core::journal::{Durable, Frame};
 use synod_consensus_core::random::Random;
@@ -94,13 +94,12 @@ struct Checks {
 }
 
 impl Validity for Checks {
-    fn check(&self, payload: &Payload) -> Result<(), String> {
+    fn check(&self, payload: &Payload) -> Result<(), InvalidPayload> {
         let mut randomness = self.randomness.lock().unwrap_or_else(PoisonError::into_inner);
         check_payload(payload, &self.limits, |transactions: Vec<Transaction>| {
             verify(&transactions, &self.rules, &(), &mut *randomness)
         })
         .map(drop)
-        .map_err(|error| error.to_string())
     }
 
     fn footprint(&self, payload: &Payload) -> Footprint {

@@ -474,7 +474,7 @@ mod tests {
     struct Any;
 
     impl Validity for Any {
-        fn check(&self, _: &Payload) -> Result<(), String> {
+        fn check(&self, _: &Payload) -> Result<(), crate::committee::InvalidPayload> {
             Ok(())
         }
     }

@@ -11,7 +11,7 @@ use synod_types::hash::sha256;
 use synod_types::{Signature, codec};
 
 use super::certificate::ATTESTATION_TAG;
-use super::{Attestation, Attested, CertificateError, Committee, MemberIndex, Payload};
+use super::{Attestation, Attested, CertificateError, Committee, InvalidPayload, MemberIndex, Payload};
 
 /// A protocol violation by a peer. Under a crash-fault-tolerant protocol, the cause is a bug or a node
 /// outside the committee.
@@ -37,7 +37,7 @@ pub enum Fault {
     WrongBody,
     /// The proposed payload fails the validity check.
     #[error("proposed an invalid payload: {0}")]
-    InvalidPayload(String),
+    InvalidPayload(InvalidPayload),
     /// The member signed two conflicting statements.
     #[error("contradicted itself")]
     Contradiction,

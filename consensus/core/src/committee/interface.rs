@@ -22,8 +22,8 @@ use synod_types::{BlockHash, Height, Position, Slot};
 
 use super::rules::Rules;
 use super::{
-    Attestation, Certificate, Common, Config, Evidence, Fault, Footprint, Limits, Measurements, MemberIndex,
-    Payload,
+    Attestation, Certificate, Common, Config, Evidence, Fault, Footprint, InvalidPayload, Limits,
+    Measurements, MemberIndex, Payload,
 };
 use crate::protocol::Protocol;
 
@@ -156,7 +156,7 @@ pub trait Validity: Debug + Send + Sync {
     ///
     /// # Errors
     /// Returns the reason why the payload is invalid.
-    fn check(&self, payload: &Payload) -> Result<(), String>;
+    fn check(&self, payload: &Payload) -> Result<(), InvalidPayload>;
 
     /// Returns the accounts that a transaction batch touches, computed without access to the state. EPaxos
     /// uses them to detect conflicts. The result may be inexact: listing too many accounts only slows

@@ -51,7 +51,7 @@ pub use interface::{
     CommitteeMessage, CommitteeProtocol, Event, History, Job, Outcome, Pickup, SyncStatus, Validity,
 };
 pub use members::{Committee, MemberIndex, Signer};
-pub use payload::{Payload, PayloadError};
+pub use payload::{InvalidPayload, Payload, PayloadError};
 pub use reads::{ReadRound, Stand};
 pub use succession::{Succession, SuccessionError};
 pub use synod_types::committee::{EpochRecord, FaultModel, Member, QuorumError, Quorums, RecordError};

@@ -10,8 +10,9 @@ use alloy_primitives::{B256, Bytes};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use synod_types::UnixMillis;
-use synod_types::codec::BLOCK_LIMIT;
+use synod_types::codec::{BLOCK_LIMIT, DecodeError};
 use synod_types::hash::sha256;
+use synod_types::transaction::TransactionError;
 
 /// The domain tag of a payload's digest.
 const PAYLOAD_TAG: &[u8] = b"synod/payload/v1";
@@ -33,6 +34,29 @@ pub enum PayloadError {
     /// The payload exceeds the maximum block size.
     #[error("a payload of {0} bytes exceeds the maximum block size")]
     TooLong(usize),
+}
+
+/// The reason why a payload's content is invalid ([`super::Validity`]).
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidPayload {
+    #[error("{0} bytes exceed the block size limit")]
+    TooLong(usize),
+    #[error("{0} transactions exceed the limit for one block")]
+    TooManyTransactions(usize),
+    /// A proposed payload does not decode.
+    #[error("it does not decode: {0}")]
+    Malformed(DecodeError),
+    /// A decided payload does not decode.
+    #[error(transparent)]
+    Unreadable(DecodeError),
+    #[error("transaction {index}: {error}")]
+    Transaction { index: usize, error: TransactionError },
+    /// A payload of the consensus benchmark is empty, or ends within an item.
+    #[error("{0} bytes are not a multiple of the payload length")]
+    PartialItem(usize),
+    /// A transfer of the simulator's model ledger has no valid signature.
+    #[error("a transfer is not signed")]
+    UnsignedTransfer,
 }
 
 impl Payload {

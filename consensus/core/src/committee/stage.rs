@@ -11,8 +11,8 @@ use synod_types::{BlockHash, Epoch, Height, Position, SecretKey, Slot, UnixMilli
 
 use super::{
     Attestation, Attested, Certificate, Committee, CommitteeMessage as _, CommitteeProtocol, Config,
-    EpochRecord, Event, Fault, History, Job, Limits, Member, MemberIndex, Outcome, Payload, Signatures,
-    Signer, Validity,
+    EpochRecord, Event, Fault, History, InvalidPayload, Job, Limits, Member, MemberIndex, Outcome, Payload,
+    Signatures, Signer, Validity,
 };
 use crate::effects::Effect;
 use crate::journal::{Durable, FrameNumber, Journal};
@@ -26,8 +26,8 @@ pub(crate) const WALL: UnixMillis = UnixMillis(1_000_000);
 struct AnyBytes;
 
 impl Validity for AnyBytes {
-    fn check(&self, payload: &Payload) -> Result<(), String> {
-        if payload.bytes().ends_with(b"bad") { Err("it ends badly".to_owned()) } else { Ok(()) }
+    fn check(&self, payload: &Payload) -> Result<(), InvalidPayload> {
+        if payload.bytes().ends_with(b"bad") { Err(InvalidPayload::UnsignedTransfer) } else { Ok(()) }
     }
 }
 

@@ -8,7 +8,7 @@ use alloy_primitives::Bytes;
 use crossbeam_channel::Sender;
 use synod_consensus_core::Input;
 use synod_consensus_core::agreement::Agreement;
-use synod_consensus_core::committee::{Outcome, Payload};
+use synod_consensus_core::committee::{InvalidPayload, Outcome, Payload};
 use synod_ledger::execution::Proposal;
 use synod_ledger::execution::committee::{position_in, unknown_ordering};
 use synod_ledger::{AlreadyVerified, Executed};
@@ -23,7 +23,7 @@ use synod_types::{
 use super::clocks::MemberClocks;
 use super::epoch::SharedEpoch;
 use super::payload::checked::CheckedPayloads;
-use super::payload::{InvalidPayload, clamp_time_to_parent, payload_of, payload_room, proposal_of};
+use super::payload::{clamp_time_to_parent, payload_of, payload_room, proposal_of};
 use super::seat::keys::OwnKeys;
 use crate::driver::check_ahead::execute_while_verifying;
 use crate::driver::execution::{ExecutionError, LedgerContext, LedgerWorker};

@@ -49,5 +49,5 @@ pub(crate) mod seat;
 pub(crate) mod wire;
 
 pub use self::payload::footprint::footprint_of;
-pub use self::payload::{InvalidPayload, check_payload, payload_of, payload_room, proposal_of};
+pub use self::payload::{check_payload, payload_of, payload_room, proposal_of};
 pub(super) use self::rpc_backend::CommitteeBackend;

@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use synod_consensus_core::agreement::Agreement;
 use synod_consensus_core::agreement::{Config, proves};
-use synod_consensus_core::committee::{Committee, Event, History, Job, Outcome, Payload, Signer, Validity};
+use synod_consensus_core::committee::{
+    Committee, Event, History, InvalidPayload, Job, Outcome, Payload, Signer, Validity,
+};
 use synod_consensus_core::{
     Durable, Effect, FrameNumber, Input, Journal, Peer, Protocol as _, Replica, Time,
 };
@@ -31,7 +33,7 @@ const TIMEOUT: Time = Time(60_000_000);
 struct Any;
 
 impl Validity for Any {
-    fn check(&self, _: &Payload) -> Result<(), String> {
+    fn check(&self, _: &Payload) -> Result<(), InvalidPayload> {
         Ok(())
     }
 }

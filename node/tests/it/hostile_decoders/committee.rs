@@ -8,8 +8,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use synod_consensus_core::bpcon::{self, Bpcon};
 use synod_consensus_core::committee::{
-    Attestation, Attested, Certificate, Committee, EpochRecord, FaultModel, Member, MemberIndex, Payload,
-    Signatures, Signer, Validity,
+    Attestation, Attested, Certificate, Committee, EpochRecord, FaultModel, InvalidPayload, Member,
+    MemberIndex, Payload, Signatures, Signer, Validity,
 };
 use synod_consensus_core::epaxos::messages::{Command, Cut, Id, Kind, State as Instance, Value};
 use synod_consensus_core::epaxos::{self, EPaxos, Vertex};
@@ -28,7 +28,7 @@ use synod_types::{B256, BlockHash, Epoch, Height, Position, SecretKey, Slot};
 struct AnyBytes;
 
 impl Validity for AnyBytes {
-    fn check(&self, _: &Payload) -> Result<(), String> {
+    fn check(&self, _: &Payload) -> Result<(), InvalidPayload> {
         Ok(())
     }
 }

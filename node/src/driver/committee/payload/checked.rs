@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use synod_consensus_core::committee::{Footprint, Payload, Validity};
+use synod_consensus_core::committee::{Footprint, InvalidPayload, Payload, Validity};
 use synod_ledger::Prefetcher;
 use synod_ledger::execution::Proposal;
 use synod_types::B256;
@@ -83,13 +83,12 @@ impl std::fmt::Debug for PayloadValidator {
 }
 
 impl Validity for PayloadValidator {
-    fn check(&self, payload: &Payload) -> Result<(), String> {
+    fn check(&self, payload: &Payload) -> Result<(), InvalidPayload> {
         let content = check_payload(payload, &self.limits, |transactions| {
             let verdicts = reject_disabled_types(&self.chain, self.signatures.verify(transactions));
             self.demand.offered_elsewhere(&verdicts);
             verdicts
-        })
-        .map_err(|error| error.to_string())?;
+        })?;
         self.checked.keep(payload, content);
         Ok(())
     }

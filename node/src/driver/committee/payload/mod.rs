@@ -4,33 +4,16 @@
 pub(in crate::driver) mod checked;
 pub(super) mod footprint;
 
-use synod_consensus_core::committee::Payload;
+use synod_consensus_core::committee::{InvalidPayload, Payload};
 use synod_ledger::execution::Proposal;
 use synod_pool::{BlockCapacity, Verdicts};
-use synod_types::codec::{self, DecodeError};
+use synod_types::codec;
 use synod_types::genesis::Limits;
-use synod_types::transaction::{Chain, TransactionError};
+use synod_types::transaction::Chain;
 use synod_types::{Address, Payload as Decoded, Transaction, UnixMillis, VerifiedTransaction};
 
 /// The bytes reserved for a payload's fixed fields: a timestamp, two addresses and the transaction count.
 const FRAME: usize = 64;
-
-/// The reason why a payload is invalid.
-#[derive(Debug, thiserror::Error)]
-pub enum InvalidPayload {
-    #[error("{0} bytes exceed the block size limit")]
-    TooLong(usize),
-    #[error("{0} transactions exceed the limit for one block")]
-    TooManyTransactions(usize),
-    /// A proposed payload does not decode.
-    #[error("it does not decode: {0}")]
-    Malformed(DecodeError),
-    /// A decided payload does not decode.
-    #[error(transparent)]
-    Unreadable(DecodeError),
-    #[error("transaction {index}: {error}")]
-    Transaction { index: usize, error: TransactionError },
-}
 
 /// Validates a payload before a member votes for it, and returns its content.
 ///

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use synod_consensus_core::agreement::{Agreement, Config};
-use synod_consensus_core::committee::{Certificate, Committee, History, Payload, Validity};
+use synod_consensus_core::committee::{Certificate, Committee, History, InvalidPayload, Payload, Validity};
 use synod_consensus_core::{Durable, Replica};
 use synod_types::address::address_of;
 use synod_types::genesis::Limits;
@@ -119,7 +119,7 @@ pub(super) fn highest_voted_height(
 struct AlreadyChecked;
 
 impl Validity for AlreadyChecked {
-    fn check(&self, _: &Payload) -> Result<(), String> {
+    fn check(&self, _: &Payload) -> Result<(), InvalidPayload> {
         Ok(())
     }
 }

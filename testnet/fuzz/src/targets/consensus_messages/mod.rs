@@ -6,7 +6,9 @@ use std::hint::black_box;
 use std::sync::Arc;
 
 use synod_consensus_core::agreement::{self, Agreement, Message};
-use synod_consensus_core::committee::{Committee, Evidence, Payload, SignedStatement, Signer, Validity};
+use synod_consensus_core::committee::{
+    Committee, Evidence, InvalidPayload, Payload, SignedStatement, Signer, Validity,
+};
 use synod_consensus_core::pow::{self, ProofOfWork};
 use synod_consensus_core::views::evidence::of_votes;
 use synod_consensus_core::views::messages::{Carried, NewView, Phase, ViewChange, Vote};
@@ -188,7 +190,7 @@ fn config(network: &Consortium) -> agreement::Config {
 struct AnyPayload;
 
 impl Validity for AnyPayload {
-    fn check(&self, _: &Payload) -> Result<(), String> {
+    fn check(&self, _: &Payload) -> Result<(), InvalidPayload> {
         Ok(())
     }
 }
