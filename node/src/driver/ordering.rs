@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{Receiver, Sender, at, never, select};
 use synod_consensus_core::journal::Durable;
 use synod_consensus_core::{Effect, Input, Journal, Protocol, Replica, Status, Time};
+use synod_log::LogError;
 use tokio::sync::watch;
 
 use super::clock::Clock;
@@ -53,7 +54,7 @@ pub trait RecordJournal<R>: Journal + Send + 'static {
     ///
     /// # Errors
     /// Fails on an I/O error, after which the node must stop.
-    fn write(&mut self, frame: &synod_consensus_core::journal::Frame<R>) -> Result<(), String>;
+    fn write(&mut self, frame: &synod_consensus_core::journal::Frame<R>) -> Result<(), LogError>;
 
     /// Records outside the journal how far it is durable, so that a later restore can be noticed. If the journal postpones
     /// this, it returns the time at which to call again.
@@ -228,11 +229,11 @@ where
             self.release_effects(&mut backlog);
             // Effects that need no sync were released above. Sync now, and then release the effects that
             // depend on the records.
-            if let Err(reason) = self.write_records() {
+            if let Err(error) = self.write_records() {
                 // The records may not be on disk. If their votes were sent anyway, the member could
                 // contradict them after a restart.
-                self.replica.stop(reason.clone());
-                self.stop.fail(reason);
+                self.replica.stop(error.to_string());
+                self.stop.fail(error.to_string());
                 return;
             }
             self.release_effects(&mut backlog);
@@ -284,7 +285,7 @@ where
     }
 
     /// Writes and syncs all of the replica's outstanding journal records.
-    fn write_records(&mut self) -> Result<(), String> {
+    fn write_records(&mut self) -> Result<(), LogError> {
         let Some(journal) = &mut self.journal else { return Ok(()) };
         while let Some(frame) = self.replica.take_frame() {
             journal.write(&frame)?;
@@ -412,7 +413,7 @@ mod tests {
     }
 
     impl RecordJournal<u64> for MemoryJournal {
-        fn write(&mut self, frame: &Frame<u64>) -> Result<(), String> {
+        fn write(&mut self, frame: &Frame<u64>) -> Result<(), LogError> {
             self.1.send("a sync").unwrap();
             self.0 = frame.number;
             Ok(())

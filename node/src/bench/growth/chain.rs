@@ -258,7 +258,7 @@ impl GrowingChain {
             for records in [accepted, vec![pbft::Record::Prepared(prepared)]] {
                 let records = records.into_iter().map(Record::Pbft).collect();
                 let frame = Frame { number: journal.durable_through().next(), records, restates: false };
-                journal.write(&frame).map_err(NodeError::Memory)?;
+                journal.write(&frame).map_err(|error| NodeError::Memory(error.to_string()))?;
             }
         }
         Ok(())

@@ -122,14 +122,14 @@ where
     D::File: Send + Sync,
     R: Serialize + Send + 'static,
 {
-    fn write(&mut self, frame: &Frame<R>) -> Result<(), String> {
+    fn write(&mut self, frame: &Frame<R>) -> Result<(), LogError> {
         let pieces = encode_in_frames(&frame.records, self.log.largest_payload());
         let begins = synod_log::FrameNumber(frame.number.0 + self.parts);
         self.parts += pieces.len() as u64 - 1;
         let mut number = begins;
         for piece in pieces {
-            number = self.log.append(&piece).map_err(|error| error.to_string())?;
-            self.log.commit().map_err(|error| error.to_string())?;
+            number = self.log.append(&piece)?;
+            self.log.commit()?;
         }
         assert_eq!(
             number.0 - self.parts,
@@ -139,11 +139,11 @@ where
         if begins.0 == 1 {
             // A new log counts as created only after its end has been recorded once. After an earlier crash,
             // it is treated as missing.
-            self.log.note_end().map_err(|error| error.to_string())?;
+            self.log.note_end()?;
         }
         if frame.restates {
             // This frame restates all earlier ones, and is durable (GEN-13).
-            self.log.trim_below(begins).map_err(|error| error.to_string())?;
+            self.log.trim_below(begins)?;
         }
         Ok(())
     }

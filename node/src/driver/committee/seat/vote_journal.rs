@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::agreement::Record;
 use synod_consensus_core::{Frame, FrameNumber, Journal};
-use synod_log::{LogOptions, Salt};
+use synod_log::{LogError, LogOptions, Salt};
 use synod_types::Epoch;
 
 use super::inject_write_fault;
@@ -124,7 +124,7 @@ impl StoredJournal {
         inject_write_fault()?;
         let number = self.log.durable_through().next();
         let frame = Frame { number, records: vec![JournalEntry::Owner(header)], restates: true };
-        self.log.write(&frame).map_err(NodeError::Memory)?;
+        self.log.write(&frame).map_err(|error| NodeError::Memory(error.to_string()))?;
         Ok(VoteJournal { log: self.log, header, marker: self.marker, syncs: SyncTimes::default() })
     }
 }
@@ -201,7 +201,7 @@ impl Journal for VoteJournal {
 }
 
 impl RecordJournal<Record> for VoteJournal {
-    fn write(&mut self, frame: &Frame<Record>) -> Result<(), String> {
+    fn write(&mut self, frame: &Frame<Record>) -> Result<(), LogError> {
         let records = self.records_of(frame);
         let began = Instant::now();
         self.log.write(&Frame { number: frame.number, records, restates: frame.restates })?;
