@@ -46,7 +46,7 @@ use synod_types::{
 use super::amendments::Operator;
 use super::clients::Clients;
 use super::disk::{Storage, Votes};
-use super::ledger::NodeLedger;
+use super::ledger::{LedgerError, NodeLedger};
 use super::reference_ledger::violation;
 use super::{Common, genesis};
 
@@ -274,6 +274,7 @@ impl<R: StorableRecord> MemberNode<R> {
 impl<R: StorableRecord> Node for MemberNode<R> {
     type Transaction = Transfer;
     type Record = R;
+    type Error = LedgerError;
 
     fn records(&self) -> Vec<R> {
         self.records.clone()
@@ -331,15 +332,14 @@ impl<R: StorableRecord> Node for MemberNode<R> {
         self.ends.contains(&height).then(|| vec![0; self.below.common.genesis.members.len()])
     }
 
-    fn append(&mut self, body: &Bytes) -> Result<BlockHash, String> {
+    fn append(&mut self, body: &Bytes) -> Result<BlockHash, LedgerError> {
         let parent = self.below.running().ledger.head().time();
         let known = std::mem::replace(&mut self.below.known, synod_ledger::VerifiedCache::new(0));
         let proposal = proposal_of(body, parent, |transactions: Vec<Transaction>| {
             self.below.ledger().verify(&transactions, &known)
         });
         self.below.known = known;
-        let proposal = proposal.map_err(|error| error.to_string())?;
-        let extended = self.below.ledger().extend(proposal).map_err(|error| error.to_string())?;
+        let extended = self.below.ledger().extend(proposal?)?;
         if let Ok(payload) = Payload::new(body.clone()) {
             let next_nonce = |sender: &Address| extended.executed.view.account(sender).nonce;
             self.below.pool.left_out(&self.offers, payload.digest(), &extended.left_out, next_nonce);
@@ -354,8 +354,8 @@ impl<R: StorableRecord> Node for MemberNode<R> {
             self.below.happened.push("transfer left out of a block");
         }
         let executed = extended.executed;
-        let written = self.below.running().blocks.block_at(executed.height());
-        let block = written.map_err(|error| error.to_string())?.ok_or("the block is not in its log")?;
+        let written = self.below.running().blocks.block_at(executed.height())?;
+        let block = written.ok_or(LedgerError::NotInLog)?;
         self.below.record_new_tip(&block, &executed);
         executed.transactions.iter().for_each(|transaction| self.offers.included(transaction.id));
         if let Ok(payload) = Payload::new(body.clone()) {

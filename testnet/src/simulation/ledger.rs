@@ -5,15 +5,20 @@ use std::rc::Rc;
 
 use alloy_primitives::Bytes;
 use synod_consensus_core::Time;
+use synod_consensus_core::committee::InvalidPayload;
 use synod_consensus_core::pow::History;
 use synod_consensus_core::random::Random;
 use synod_ledger::execution::{Proposal, intrinsic_gas};
 use synod_ledger::state::{StateRead, View};
-use synod_ledger::{AppendError, BlockHistory as _, Executed, Ledger, Options, VerifiedCache};
+use synod_ledger::{
+    AppendError, BlockHistory as _, Executed, HistoryError, Ledger, Options, Refused, RewindError,
+    VerifiedCache,
+};
 use synod_pool::{
     AccountState, AccountView, BlockCapacity, ChainRules, Changed, NewTip, Origin, Pool, PoolLimits, Tip,
 };
 use synod_sim::{Complaint, DiskState, SyncError, Template};
+use synod_types::codec::DecodeError;
 use synod_types::{Address, Block, BlockHash, Height, TransactionId, UnixMillis, VerifiedTransaction};
 
 use super::Common;
@@ -26,6 +31,23 @@ use super::reference_ledger::violation;
 const LAYERS: usize = 6;
 /// The capacity of a node's cache of verified signatures.
 const REMEMBERED: usize = 512;
+
+/// The reason why a simulated node cannot build, execute or revert a block.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum LedgerError {
+    #[error(transparent)]
+    Decode(#[from] DecodeError),
+    #[error(transparent)]
+    Payload(#[from] InvalidPayload),
+    #[error(transparent)]
+    Refused(#[from] Refused),
+    #[error(transparent)]
+    History(#[from] HistoryError),
+    #[error(transparent)]
+    Rewind(#[from] RewindError<HistoryError>),
+    #[error("the block is not in its log")]
+    NotInLog,
+}
 
 /// A simulated node's ledger, storage and mempool.
 pub(super) struct NodeLedger {
@@ -248,17 +270,17 @@ impl NodeLedger {
 
     /// Executes another node's block on top of the chain tip, and writes it to the log. Returns the ids of
     /// its transactions.
-    pub(super) fn append_block(&mut self, block: &Block) -> Result<Vec<TransactionId>, String> {
+    pub(super) fn append_block(&mut self, block: &Block) -> Result<Vec<TransactionId>, LedgerError> {
         let running = self.running.as_mut().expect("the node is not used during a restart");
         let executed = match running.ledger.append(block, &self.known) {
             Ok(executed) => executed,
-            Err(AppendError::Refused(refusal)) => return Err(refusal.to_string()),
+            Err(AppendError::Refused(refusal)) => return Err(refusal.into()),
             Err(AppendError::History(error)) => {
                 self.report_violation(violation(
                     "A8",
                     format!("a block does not fit into the open group: {error}"),
                 ));
-                return Err(error.to_string());
+                return Err(error.into());
             }
         };
         self.record_new_tip(block, &executed);
@@ -298,6 +320,8 @@ impl NodeLedger {
 }
 
 impl synod_sim::Ledger for NodeLedger {
+    type Error = LedgerError;
+
     const HAS_CLIENTS: bool = true;
     const ROTS: bool = true;
 
@@ -339,12 +363,12 @@ impl synod_sim::Ledger for NodeLedger {
         Some(built.block)
     }
 
-    fn execute(&mut self, _: BlockHash, body: &Bytes) -> Result<(), String> {
-        self.append_block(&Block::from_bytes(body).map_err(|error| error.to_string())?).map(|_| ())
+    fn execute(&mut self, _: BlockHash, body: &Bytes) -> Result<(), LedgerError> {
+        self.append_block(&Block::from_bytes(body)?).map(|_| ())
     }
 
-    fn rewind(&mut self, to: BlockHash) -> Result<(), String> {
-        let rewound = self.ledger().rewind(&to).map_err(|error| error.to_string())?;
+    fn rewind(&mut self, to: BlockHash) -> Result<(), LedgerError> {
+        let rewound = self.ledger().rewind(&to)?;
         if rewound.blocks.is_empty() {
             return Ok(());
         }
