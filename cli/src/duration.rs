@@ -11,7 +11,7 @@ const YEAR: Duration = Duration::from_hours(8760);
 
 /// Parses a duration such as `500ms`, `30s`, `30`, `1.5 min` or `1h30m`, with millisecond precision.
 pub(crate) fn parse_any(text: &str) -> Result<Duration, String> {
-    text.parse::<Span>().map(|span| span.0)
+    text.parse::<Span>().map(|span| span.0).map_err(|error| error.to_string())
 }
 
 /// Parses a duration between one millisecond and one year.

@@ -92,7 +92,8 @@ pub(crate) fn parse_code_bytes(text: &str) -> Result<u32, String> {
 }
 
 fn parse_bytes(value: &str) -> Result<u64, String> {
-    parse_number(value).or_else(|_| value.parse::<Size>().map(|size| size.0))
+    parse_number(value)
+        .or_else(|_| value.parse::<Size>().map(|size| size.0).map_err(|error| error.to_string()))
 }
 
 fn parse_yes_or_no(value: &str) -> Result<bool, String> {

@@ -433,6 +433,6 @@ fn measure_log(bytes: usize, commits: u32, folder: Option<PathBuf>) -> Outcome<F
 }
 
 /// Parses `--cache`, so that a wrong size is rejected before any node starts.
-fn parse_cache_size(text: &str) -> Result<synod_node::config::Size, String> {
-    Ok(text.parse::<synod_node::config::Size>()?.check_as_cache()?)
+fn parse_cache_size(text: &str) -> Result<synod_node::config::Size, synod_node::config::ValueError> {
+    text.parse::<synod_node::config::Size>()?.check_as_cache()
 }

@@ -8,8 +8,8 @@ use synod_files::read::{self, FileError};
 use synod_types::address::parse_address;
 
 use super::priority::{MINING_PRIORITY_VARIABLE, MiningPriority};
-use super::threads::{self, THREADS_VARIABLE};
-use super::{Config, Settings};
+use super::threads::{self, MAX_THREADS, THREADS_VARIABLE};
+use super::{Config, Settings, Span};
 use crate::getwork::Password;
 use crate::logging;
 use crate::rpc::tokens::DefaultTokensFile;
@@ -54,6 +54,23 @@ pub enum ConfigError {
         /// The problem, and the values that the key accepts.
         problem: String,
     },
+}
+
+/// The reason why the value of a setting or a flag is invalid. Each message describes the accepted values.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum ValueError {
+    #[error("{}", Span::HINT)]
+    Span,
+    #[error("write \"everything\", a time such as \"30 days\", or a number of blocks from 1")]
+    Keep,
+    #[error("write a whole number with a unit, such as \"512 MiB\" or \"2 GB\"")]
+    Size,
+    #[error("must be from 64 KiB to 1024 GiB; write it with a unit, such as \"512 MiB\"")]
+    CacheSize,
+    #[error("must be from 1 to {MAX_THREADS}; leave it unset to use the available cores")]
+    Threads,
+    #[error("must be `idle` or `normal`")]
+    MiningPriority,
 }
 
 impl Config {
@@ -189,7 +206,7 @@ impl Config {
         if let Some(text) = variable(MINING_PRIORITY_VARIABLE) {
             let priority = text.parse::<MiningPriority>();
             self.mining.priority =
-                priority.map_err(|problem| refused(MINING_PRIORITY_VARIABLE, problem.to_owned()))?;
+                priority.map_err(|problem| refused(MINING_PRIORITY_VARIABLE, problem.to_string()))?;
         }
         let mine = variable("SYNOD_MINE").map(|text| text.parse()).transpose();
         let reward_to = variable("SYNOD_REWARD_TO").map(|text| parse_address(&text)).transpose();

@@ -35,7 +35,7 @@ pub(crate) use self::check::web_port_advice;
 pub use self::committee::CommitteeConfig;
 pub use self::keys::{KEYS, Key};
 pub use self::limits::PoolConfig;
-pub use self::load::ConfigError;
+pub use self::load::{ConfigError, ValueError};
 pub use self::p2p::P2pConfig;
 pub use self::priority::{MINING_PRIORITY_VARIABLE, MiningPriority};
 pub use self::saved_peers::save_peers;

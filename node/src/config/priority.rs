@@ -4,6 +4,8 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
+use super::ValueError;
+
 /// The environment variable that overrides `mining.priority`.
 pub const MINING_PRIORITY_VARIABLE: &str = "SYNOD_MINE_PRIORITY";
 
@@ -26,14 +28,14 @@ impl MiningPriority {
 }
 
 impl FromStr for MiningPriority {
-    type Err = &'static str;
+    type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         match text.trim() {
             // Containers and shells pass an unset variable as an empty string.
             "idle" | "" => Ok(Self::Idle),
             "normal" => Ok(Self::Normal),
-            _ => Err("must be `idle` or `normal`"),
+            _ => Err(ValueError::MiningPriority),
         }
     }
 }

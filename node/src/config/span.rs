@@ -8,6 +8,8 @@ use std::time::Duration;
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::ValueError;
+
 /// A duration in a setting or a flag, with millisecond precision.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Span(pub Duration);
@@ -28,11 +30,11 @@ impl Span {
 }
 
 impl FromStr for Span {
-    type Err = String;
+    type Err = ValueError;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, ValueError> {
         let text = text.trim().to_lowercase();
-        let seconds = sum_seconds(text.strip_prefix('+').unwrap_or(&text)).ok_or(Self::HINT)?;
+        let seconds = sum_seconds(text.strip_prefix('+').unwrap_or(&text)).ok_or(ValueError::Span)?;
         Ok(Self::from_ms((seconds * 1_000.0).round() as u64))
     }
 }

@@ -7,7 +7,7 @@ use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use synod_ledger::Options;
 
-use super::{Config, ConfigError, Span};
+use super::{Config, ConfigError, Span, ValueError};
 
 const DAY_MS: u64 = 86_400_000;
 /// A `storage.keep` or `storage.keep_state` value without a unit means blocks. Below this number the node
@@ -74,23 +74,19 @@ impl StorageConfig {
 
 impl Config {
     pub(super) fn check_storage(&self) -> Result<(), ConfigError> {
+        if let Err(error) = Size(self.storage.cache_bytes() as u64).check_as_cache() {
+            return Err(ConfigError::Value { key: "storage.cache", problem: error.to_string() });
+        }
+
         let prunes = self.storage.prunes();
-        let (key, problem) = if let Err(problem) = Size(self.storage.cache_bytes() as u64).check_as_cache() {
-            ("storage.cache", problem)
-        } else if prunes && self.sync.snapshot_every == 0 {
-            (
-                "storage.keep",
-                "removes blocks only below snapshots, but sync.snapshot_every = 0 makes none: remove one of the two",
-            )
+        let problem = if prunes && self.sync.snapshot_every == 0 {
+            "removes blocks only below snapshots, but sync.snapshot_every = 0 makes none: remove one of the two"
         } else if prunes && self.sync.full_history {
-            (
-                "storage.keep",
-                "removes old blocks, but sync.full_history asks for all of them: remove one of the two",
-            )
+            "removes old blocks, but sync.full_history asks for all of them: remove one of the two"
         } else {
             return Ok(());
         };
-        Err(ConfigError::Value { key, problem: problem.to_owned() })
+        Err(ConfigError::Value { key: "storage.keep", problem: problem.to_owned() })
     }
 }
 
@@ -110,9 +106,9 @@ pub enum Keep {
 }
 
 impl FromStr for Keep {
-    type Err = String;
+    type Err = ValueError;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, ValueError> {
         let (number, unit) = number_and_unit(text);
         let days = |days: u64| Some(Self::Time(Span::from_ms(number?.checked_mul(days * DAY_MS)?)));
         let keep = match unit.as_str() {
@@ -128,9 +124,7 @@ impl FromStr for Keep {
             _ => text.parse().ok().map(Self::Time),
         };
         let keep = keep.filter(|keep| ![Self::Blocks(0), Self::Time(Span::default())].contains(keep));
-        keep.ok_or_else(|| {
-            "write \"everything\", a time such as \"30 days\", or a number of blocks from 1".to_owned()
-        })
+        keep.ok_or(ValueError::Keep)
     }
 }
 
@@ -168,25 +162,23 @@ impl Size {
     ///
     /// # Errors
     /// Returns the rule that the size breaks.
-    pub fn check_as_cache(self) -> Result<Self, &'static str> {
+    pub fn check_as_cache(self) -> Result<Self, ValueError> {
         if !(64 << 10..=1 << 40).contains(&self.0) {
-            return Err("must be from 64 KiB to 1024 GiB; write it with a unit, such as \"512 MiB\"");
+            return Err(ValueError::CacheSize);
         }
         Ok(self)
     }
 }
 
 impl FromStr for Size {
-    type Err = String;
+    type Err = ValueError;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, ValueError> {
         let (number, unit) = number_and_unit(text);
         let unit = if matches!(unit.as_str(), "g" | "m" | "k") { unit + "ib" } else { unit };
         let factor = UNITS.iter().find(|(name, _)| name.eq_ignore_ascii_case(&unit));
         let bytes = number.zip(factor).and_then(|(number, (_, factor))| number.checked_mul(*factor));
-        bytes
-            .map(Self)
-            .ok_or_else(|| "write a whole number with a unit, such as \"512 MiB\" or \"2 GB\"".to_owned())
+        bytes.map(Self).ok_or(ValueError::Size)
     }
 }
 
@@ -210,7 +202,7 @@ fn number_and_unit(text: &str) -> (Option<u64>, String) {
 /// A serde visitor that accepts a string or an integer, and parses it with `FromStr`.
 struct TextOrNumber<T>(&'static str, std::marker::PhantomData<T>);
 
-impl<T: FromStr<Err = String>> Visitor<'_> for TextOrNumber<T> {
+impl<T: FromStr<Err = ValueError>> Visitor<'_> for TextOrNumber<T> {
     type Value = T;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -20,12 +20,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::runtime::{Builder, Runtime};
 
-use super::{Config, ConfigError};
+use super::{Config, ConfigError, ValueError};
 
 /// The environment variable that overrides the setting `threads`.
 pub const THREADS_VARIABLE: &str = "SYNOD_THREADS";
 /// The highest value of the setting `threads`.
-const MAX_THREADS: usize = 256;
+pub(super) const MAX_THREADS: usize = 256;
 
 impl Config {
     /// Returns the number of cores for which the thread pools are sized: the setting `threads`, or else the
@@ -54,7 +54,7 @@ impl Config {
     pub(super) fn check_threads(&self) -> Result<(), ConfigError> {
         match self.threads {
             None | Some(1..=MAX_THREADS) => Ok(()),
-            Some(_) => Err(ConfigError::Value { key: "threads", problem: valid_range_message() }),
+            Some(_) => Err(ConfigError::Value { key: "threads", problem: ValueError::Threads.to_string() }),
         }
     }
 }
@@ -63,10 +63,10 @@ impl Config {
 ///
 /// # Errors
 /// Fails with a description of the accepted values.
-pub fn parse_threads(text: &str) -> Result<usize, String> {
+pub fn parse_threads(text: &str) -> Result<usize, ValueError> {
     match text.trim().parse::<usize>() {
         Ok(threads @ 1..=MAX_THREADS) => Ok(threads),
-        _ => Err(valid_range_message()),
+        _ => Err(ValueError::Threads),
     }
 }
 
@@ -84,11 +84,10 @@ pub(super) fn parse_variable(value: &str) -> Result<Option<usize>, ConfigError> 
     if value.trim().is_empty() {
         return Ok(None);
     }
-    let invalid =
-        |problem| ConfigError::Environment { variable: THREADS_VARIABLE, value: value.to_owned(), problem };
+    let invalid = |error: ValueError| ConfigError::Environment {
+        variable: THREADS_VARIABLE,
+        value: value.to_owned(),
+        problem: error.to_string(),
+    };
     parse_threads(value).map(Some).map_err(invalid)
-}
-
-fn valid_range_message() -> String {
-    format!("must be from 1 to {MAX_THREADS}; leave it unset to use the available cores")
 }

@@ -170,7 +170,7 @@ impl Latency {
 
 /// Parses an interval that members accept with their default timeout.
 fn parse_block_interval(text: &str) -> Result<Span, String> {
-    let interval: Span = text.parse()?;
+    let interval = Span(crate::duration::parse_any(text)?);
     let longest = Span::from_ms(CommitteeConfig::default().timeout.ms() / 2);
     if interval > longest {
         return Err(format!("{interval} is longer than {longest}; give a time such as 50ms"));

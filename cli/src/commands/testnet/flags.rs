@@ -109,7 +109,7 @@ pub(super) struct Flags {
 }
 
 fn parse_heartbeat(text: &str) -> Result<Span, String> {
-    let heartbeat = text.parse()?;
+    let heartbeat = Span(crate::duration::parse_any(text)?);
     CommitteeConfig::heartbeat_problem(heartbeat).map_or(Ok(heartbeat), Err)
 }
 
