@@ -48,31 +48,48 @@ pub struct BoundedAbi {
     parsed: OnceLock<Box<JsonAbi>>,
 }
 
+/// The reason why an ABI is rejected.
+#[derive(Debug, thiserror::Error)]
+pub enum AbiError {
+    /// The JSON is not an ABI.
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    /// The ABI exceeds the size limit.
+    #[error("the ABI is larger than {} KiB", MAX_ABI_BYTES >> 10)]
+    TooLarge,
+    /// A type is nested too deeply.
+    #[error("a type has more than {DEEPEST} arrays and structs within each other")]
+    TooDeep,
+    /// A name contains an escape, or a character that is not printable ASCII.
+    #[error("the ABI has a name that is not an identifier")]
+    InvalidName,
+}
+
 impl BoundedAbi {
     /// Checks an ABI from a file. At most one of its items is a tree of JSON values at a time.
-    pub(super) fn from_json(abi: &RawValue) -> Result<Self, String> {
+    pub(super) fn from_json(abi: &RawValue) -> Result<Self, AbiError> {
         if !is_small_enough_to_parse(abi) {
-            return Err(too_large());
+            return Err(AbiError::TooLarge);
         }
         let mut items = Vec::new();
-        for item in serde_json::from_str::<Vec<&RawValue>>(abi.get()).map_err(|error| error.to_string())? {
+        for item in serde_json::from_str::<Vec<&RawValue>>(abi.get())? {
             let item = item.get();
             if may_be_too_deep(item) {
-                check_depth(&serde_json::from_str(item).map_err(|error| error.to_string())?)?;
+                check_depth(&serde_json::from_str(item)?)?;
             }
-            items.push(serde_json::from_str::<AbiItem<'_>>(item).map_err(|error| error.to_string())?);
+            items.push(serde_json::from_str::<AbiItem<'_>>(item)?);
         }
         Self::new(&items.into_iter().collect())
     }
 
     /// The limits apply to the ABI as it is written again, without any unknown fields.
-    fn new(abi: &JsonAbi) -> Result<Self, String> {
-        let text = serde_json::to_string(abi).map_err(|error| error.to_string())?;
+    fn new(abi: &JsonAbi) -> Result<Self, AbiError> {
+        let text = serde_json::to_string(abi)?;
         if text.len() > MAX_ABI_BYTES {
-            return Err(too_large());
+            return Err(AbiError::TooLarge);
         }
         if text.bytes().any(|byte| !matches!(byte, b' '..=b'~') || byte == b'\\') {
-            return Err("the ABI has a name that is not an identifier".to_owned());
+            return Err(AbiError::InvalidName);
         }
         Ok(Self { text: text.into(), parsed: OnceLock::new() })
     }
@@ -110,23 +127,19 @@ fn may_be_too_deep(item: &str) -> bool {
     item.contains('\\') || item.matches('[').count() + item.matches('(').count() > DEEPEST / 2
 }
 
-fn check_depth(abi: &Value) -> Result<(), String> {
+fn check_depth(abi: &Value) -> Result<(), AbiError> {
     if nesting::of_json(abi) > DEEPEST {
-        return Err(format!("a type has more than {DEEPEST} arrays and structs within each other"));
+        return Err(AbiError::TooDeep);
     }
     Ok(())
 }
 
-fn too_large() -> String {
-    format!("the ABI is larger than {} KiB", MAX_ABI_BYTES >> 10)
-}
-
 impl TryFrom<Value> for BoundedAbi {
-    type Error = String;
+    type Error = AbiError;
 
-    fn try_from(abi: Value) -> Result<Self, String> {
+    fn try_from(abi: Value) -> Result<Self, AbiError> {
         check_depth(&abi)?;
-        Self::new(&serde_json::from_value(abi).map_err(|error| error.to_string())?)
+        Self::new(&serde_json::from_value(abi)?)
     }
 }
 

@@ -22,7 +22,7 @@ use std::sync::{LazyLock, OnceLock};
 use alloy_json_abi::JsonAbi;
 use serde::{Deserialize, Serialize};
 
-pub use self::bounded::{BoundedAbi, ContractName};
+pub use self::bounded::{AbiError, BoundedAbi, ContractName};
 pub use self::identify::{CodeLayer, ContractState, ContractView, Forwarding, NamedAbi};
 pub use self::pattern::CodePattern;
 use self::selectors::SelectorIndex;

@@ -23,6 +23,6 @@ pub use self::credentials::Credentials;
 pub use self::error::HttpError;
 pub use self::http::{Connection, Pool};
 pub use self::timeout::RequestTimeout;
-pub use self::tls::{Roots, TlsError};
+pub use self::tls::{PemError, Roots, TlsError};
 pub use self::url::{Url, UrlError};
 pub use self::websocket::WebSocket;

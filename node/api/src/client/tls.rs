@@ -30,20 +30,30 @@ pub enum TlsError {
     Handshake(rustls::Error),
 }
 
+/// The reason why a PEM text is rejected. Each message is a phrase to append to the file's name.
+#[derive(Debug, thiserror::Error)]
+pub enum PemError {
+    /// The text contains no certificate.
+    #[error("has no line -----BEGIN CERTIFICATE-----")]
+    NoCertificate,
+    /// A certificate cannot be parsed.
+    #[error("has a damaged certificate")]
+    Damaged,
+}
+
 impl Roots {
     /// Trusts only the certificate authorities in the given PEM text.
     ///
     /// # Errors
-    /// Fails if the text has no certificate or a damaged one. The error is a phrase to append to the file's
-    /// name.
-    pub fn from_pem(text: &str) -> Result<Self, &'static str> {
-        const DAMAGED: &str = "has a damaged certificate";
-        let certificates: Vec<_> =
-            CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<_, _>>().map_err(|_| DAMAGED)?;
+    /// Fails if the text has no certificate or a damaged one.
+    pub fn from_pem(text: &str) -> Result<Self, PemError> {
+        let certificates: Vec<_> = CertificateDer::pem_slice_iter(text.as_bytes())
+            .collect::<Result<_, _>>()
+            .map_err(|_| PemError::Damaged)?;
         match RootCertStore::empty().add_parsable_certificates(certificates.clone()) {
-            (0, 0) => Err("has no line -----BEGIN CERTIFICATE-----"),
+            (0, 0) => Err(PemError::NoCertificate),
             (_, 0) => Ok(Self::of(&certificates)),
-            _ => Err(DAMAGED),
+            _ => Err(PemError::Damaged),
         }
     }
 
