@@ -7,10 +7,12 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::rc::Rc;
 
 use alloy_primitives::{Address, B256, Bloom, Bytes};
 use synod_types::block::{FORMAT_VERSION, HEADER_VERSION, transactions_root};
+use synod_types::codec::DecodeError;
 use synod_types::hash::sha256;
 use synod_types::{Block, BlockHash, Commitment, Gas, Header, Height, UnixMillis};
 
@@ -66,6 +68,9 @@ pub struct Complaint {
 
 /// A simulated proof-of-work node's ledger and block storage, with hooks for injecting disk faults.
 pub trait Ledger {
+    /// The reason why a block cannot be executed or reverted.
+    type Error: Error;
+
     /// True if the ledger simulates clients. If so, [`Ledger::client`] is called periodically.
     const HAS_CLIENTS: bool = false;
     /// True if the ledger's disk can simulate bit rot. If so, [`Ledger::rot`] is called occasionally.
@@ -80,12 +85,12 @@ pub trait Ledger {
     ///
     /// # Errors
     /// Returns the reason why the block is invalid.
-    fn execute(&mut self, block_hash: BlockHash, body: &Bytes) -> Result<(), String>;
+    fn execute(&mut self, block_hash: BlockHash, body: &Bytes) -> Result<(), Self::Error>;
     /// Reverts all executed blocks above the block `to`, and records the rewind in the log.
     ///
     /// # Errors
     /// Fails if `to` is not on the executed chain.
-    fn rewind(&mut self, to: BlockHash) -> Result<(), String>;
+    fn rewind(&mut self, to: BlockHash) -> Result<(), Self::Error>;
     /// Makes all writes durable.
     ///
     /// # Errors
@@ -214,7 +219,20 @@ impl ModelLedger {
     }
 }
 
+/// The reason why a [`ModelLedger`] cannot execute or revert a block.
+#[derive(Debug, thiserror::Error)]
+pub enum ModelError {
+    #[error(transparent)]
+    Decode(#[from] DecodeError),
+    #[error("the block's state root is not that of its execution")]
+    WrongStateRoot,
+    #[error("block {0} is not on the chain")]
+    NotOnChain(BlockHash),
+}
+
 impl Ledger for ModelLedger {
+    type Error = ModelError;
+
     fn history(&self) -> History {
         let archive = self.archive.borrow();
         let header = |hash: &BlockHash| archive.blocks[hash].block.header;
@@ -258,10 +276,10 @@ impl Ledger for ModelLedger {
         Some(Block { header, commitment, transactions: Vec::new() })
     }
 
-    fn execute(&mut self, block_hash: BlockHash, body: &Bytes) -> Result<(), String> {
+    fn execute(&mut self, block_hash: BlockHash, body: &Bytes) -> Result<(), Self::Error> {
         let mut archive = self.archive.borrow_mut();
         if !archive.blocks.contains_key(&block_hash) {
-            let block = Block::from_bytes(body).map_err(|error| error.to_string())?;
+            let block = Block::from_bytes(body)?;
             let above = Self::root(&archive, block.header.parent);
             let commitment = &block.commitment;
             let expected = Self::next_root(above, commitment.height, commitment.fee_recipient);
@@ -272,7 +290,7 @@ impl Ledger for ModelLedger {
         let height = self.chain.len() as u64 + 1;
         assert_eq!(archived.block.header.parent, self.tip(), "a block is appended to its parent");
         if !archived.is_valid || archived.block.commitment.height.0 != height {
-            return Err("the block's state root is not that of its execution".to_owned());
+            return Err(ModelError::WrongStateRoot);
         }
         drop(archive);
         self.log.push(Entry::Append(block_hash));
@@ -280,12 +298,12 @@ impl Ledger for ModelLedger {
         Ok(())
     }
 
-    fn rewind(&mut self, to: BlockHash) -> Result<(), String> {
+    fn rewind(&mut self, to: BlockHash) -> Result<(), Self::Error> {
         let is_genesis = to == self.genesis.hash();
         let Some(kept) =
             self.chain.iter().rposition(|hash| *hash == to).map(|at| at + 1).or(is_genesis.then_some(0))
         else {
-            return Err(format!("block {to} is not on the chain"));
+            return Err(ModelError::NotOnChain(to));
         };
         self.log.push(Entry::Rewind(to));
         self.chain.truncate(kept);

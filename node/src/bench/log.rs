@@ -18,7 +18,7 @@ use synod_consensus_core::Input;
 use synod_consensus_core::agreement::Agreement;
 use synod_consensus_core::committee::{Certificate, Outcome};
 use synod_log::disk::RealDisk;
-use synod_log::{FrameLog, LogError, LogOptions, Opened, Salt, create, open};
+use synod_log::{Damage, FrameLog, FrameNumber, LogError, LogOptions, Opened, Salt, create, open};
 use synod_types::committee::FaultModel;
 use synod_types::hash::sha256;
 use synod_types::{BlockHash, Height, Position, Slot};
@@ -236,36 +236,52 @@ impl Appender {
     }
 }
 
+/// The reason why [`ordered_log`] did not reach the end of the log.
+#[derive(Debug, thiserror::Error)]
+pub enum OrderedLogError<E> {
+    #[error(transparent)]
+    Log(#[from] LogError),
+    #[error("damaged: {0:?}")]
+    Damaged(Vec<Damage>),
+    #[error("frame {0:?} is cut short")]
+    CutShort(FrameNumber),
+    /// The caller's function rejected a slot.
+    #[error("{0}")]
+    Rejected(E),
+}
+
 /// Reads a stopped member's payload log, and calls `each` with the payloads of every decided slot, in order.
 /// `None` stands for a slot that the member skipped while catching up.
 ///
 /// # Errors
 /// Fails if the log cannot be read or `each` fails.
-pub fn ordered_log(
+pub fn ordered_log<E>(
     folder: &Path,
-    mut each: impl FnMut(Option<&[u8]>) -> Result<(), String>,
-) -> Result<(), String> {
-    let disk = RealDisk::open(&folder.join(FOLDER)).map_err(|error| error.to_string())?;
-    let log = match open(disk, LogOptions::blocks(Salt([0; 16]))).map_err(|error| error.to_string())? {
+    mut each: impl FnMut(Option<&[u8]>) -> Result<(), E>,
+) -> Result<(), OrderedLogError<E>> {
+    let disk = RealDisk::open(&folder.join(FOLDER)).map_err(LogError::Disk)?;
+    let log = match open(disk, LogOptions::blocks(Salt([0; 16])))? {
         Opened::Whole(log, _) => log,
-        Opened::Damaged(damaged) => return Err(format!("damaged: {:?}", damaged.damage())),
+        Opened::Damaged(damaged) => return Err(OrderedLogError::Damaged(damaged.damage().to_vec())),
     };
     let mut number = log.floor();
     while number < log.next_frame() {
-        let frame = log.read(number).map_err(|error| error.to_string())?;
+        let frame = log.read(number)?;
         let mut rest = &frame[..];
-        let cut = || format!("frame {number:?} is cut short");
+        let cut = || OrderedLogError::<E>::CutShort(number);
         while let Some((length, after)) = rest.split_first_chunk::<4>() {
             let length = u32::from_be_bytes(*length);
             if length == SKIPPED {
                 let (missing, after) = after.split_first_chunk::<8>().ok_or_else(cut)?;
-                (0..u64::from_be_bytes(*missing)).try_for_each(|_| each(None))?;
+                (0..u64::from_be_bytes(*missing))
+                    .try_for_each(|_| each(None))
+                    .map_err(OrderedLogError::Rejected)?;
                 rest = after;
                 continue;
             }
             let (body, after) = after.split_at_checked(length as usize).ok_or_else(cut)?;
             // A no-op slot has an empty payload. All other payloads begin with a timestamp.
-            each(Some(body.get(8..).unwrap_or_default()))?;
+            each(Some(body.get(8..).unwrap_or_default())).map_err(OrderedLogError::Rejected)?;
             rest = after;
         }
         number.0 += 1;
@@ -417,7 +433,7 @@ mod tests {
         let mut lengths = Vec::new();
         ordered_log(folder.path(), |payload| {
             lengths.push(payload.map(<[u8]>::len));
-            Ok(())
+            Ok::<(), ()>(())
         })
         .unwrap();
         assert_eq!(lengths, [Some(PAYLOAD_BYTES), None, None, None, Some(2 * PAYLOAD_BYTES)]);

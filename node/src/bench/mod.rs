@@ -27,7 +27,7 @@ use prometheus_client::registry::Registry;
 use synod_network::Network;
 use synod_types::Genesis;
 
-pub use self::log::ordered_log;
+pub use self::log::{OrderedLogError, ordered_log};
 use self::wiring::BenchWiring;
 use crate::config::Config;
 use crate::driver::clock::Clock;

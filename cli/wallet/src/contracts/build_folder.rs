@@ -104,7 +104,7 @@ impl BuildFolder {
         if items.iter().any(is_marker) || !has_code && is_useless_interface {
             return Ok(());
         }
-        let abi = BoundedAbi::try_from(found.abi)?;
+        let abi = BoundedAbi::try_from(found.abi).map_err(|error| error.to_string())?;
         let name = found.name.into();
         if !has_code {
             let interface = NamedAbi { name, abi };

@@ -94,6 +94,8 @@ pub trait Node: Sized {
     type Transaction;
     /// A record in the journal.
     type Record;
+    /// The reason why no block can be built from a payload.
+    type Error: std::error::Error;
 
     /// Returns the durable records of the vote journal.
     fn records(&self) -> Vec<Self::Record>;
@@ -124,7 +126,7 @@ pub trait Node: Sized {
     ///
     /// # Errors
     /// Returns the reason why no block can be built from the payload.
-    fn append(&mut self, body: &Bytes) -> Result<BlockHash, String>;
+    fn append(&mut self, body: &Bytes) -> Result<BlockHash, Self::Error>;
     /// Makes all blocks durable.
     fn sync_blocks(&mut self);
     /// Stores a finality certificate, unless a newer one is known. The write is not synced, so a power cut

@@ -7,7 +7,9 @@ use alloy_primitives::{Address, B256, Bytes};
 use synod_types::hash::sha256;
 use synod_types::{BlockHash, Slot, UnixMillis};
 
-use synod_consensus_core::committee::{Certificate, Committee, Footprint, History, Payload, Validity};
+use synod_consensus_core::committee::{
+    Certificate, Committee, Footprint, History, InvalidPayload, Payload, Validity,
+};
 use synod_consensus_core::random::Random;
 
 /// The number of accounts.
@@ -96,8 +98,8 @@ pub(super) fn transfers(bytes: &[u8]) -> Option<Vec<Transfer>> {
 pub(super) struct ModelValidity;
 
 impl Validity for ModelValidity {
-    fn check(&self, payload: &Payload) -> Result<(), String> {
-        transfers(payload.bytes()).map(drop).ok_or_else(|| "a transfer is not signed".to_owned())
+    fn check(&self, payload: &Payload) -> Result<(), InvalidPayload> {
+        transfers(payload.bytes()).map(drop).ok_or(InvalidPayload::UnsignedTransfer)
     }
 
     fn footprint(&self, payload: &Payload) -> Footprint {

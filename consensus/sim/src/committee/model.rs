@@ -3,6 +3,7 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 use std::marker::PhantomData;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -171,6 +172,7 @@ impl<R> ModelNode<R> {
 impl<R: Clone> Node for ModelNode<R> {
     type Transaction = Transfer;
     type Record = R;
+    type Error = Infallible;
 
     fn records(&self) -> Vec<R> {
         self.journal.records()
@@ -209,7 +211,7 @@ impl<R: Clone> Node for ModelNode<R> {
         Some(ends.into_iter().map(u32::from).collect())
     }
 
-    fn append(&mut self, body: &Bytes) -> Result<BlockHash, String> {
+    fn append(&mut self, body: &Bytes) -> Result<BlockHash, Infallible> {
         let hash = self.ledger.append(body);
         self.check_tip();
         // As in the real node, a later payload may include the transactions that the block left out.

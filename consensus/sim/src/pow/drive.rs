@@ -301,7 +301,7 @@ impl<L: Ledger> World<'_, L> {
             }
             Err(reason) => {
                 self.check_rejected_block_is_invalid(node, hash);
-                self.inputs.push_back(Input::Refused { block_hash: hash, reason });
+                self.inputs.push_back(Input::Refused { block_hash: hash, reason: reason.to_string() });
             }
         }
     }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use alloy_primitives::{Address, B256};
 use synod_consensus_core::committee::{
-    self, Certificate, Committee, Event, FaultModel, Footprint, History, Job, Limits, MemberIndex, Outcome,
-    Payload, Quorums, Signer, Validity,
+    self, Certificate, Committee, Event, FaultModel, Footprint, History, InvalidPayload, Job, Limits,
+    MemberIndex, Outcome, Payload, Quorums, Signer, Validity,
 };
 use synod_consensus_core::{Effect, Input, Random, Time};
 use synod_types::hash::sha256;
@@ -98,7 +98,7 @@ fn conflicting_payload(first: &Payload) -> Payload {
 struct OneAccount;
 
 impl Validity for OneAccount {
-    fn check(&self, _: &Payload) -> Result<(), String> {
+    fn check(&self, _: &Payload) -> Result<(), InvalidPayload> {
         Ok(())
     }
 

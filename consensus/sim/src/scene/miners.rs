@@ -155,7 +155,9 @@ impl Miners {
         let branch = self.branch(parent);
         let mut ledger = empty_ledger();
         for block in &branch {
-            ledger.execute(block.header.hash(), Body::from_block(block).bytes())?;
+            ledger
+                .execute(block.header.hash(), Body::from_block(block).bytes())
+                .map_err(|error| error.to_string())?;
         }
         let height = branch.len() as u64;
         let parent_time = branch.last().map_or(genesis().time, |block| block.header.time);
@@ -256,7 +258,7 @@ impl Host for Miners {
             Effect::Append { position, block_hash: Some(block_hash), body, .. } => {
                 let input = match node.ledger.execute(block_hash, &body) {
                     Ok(()) => Input::Executed { position, block_hash },
-                    Err(reason) => Input::Refused { block_hash, reason },
+                    Err(reason) => Input::Refused { block_hash, reason: reason.to_string() },
                 };
                 log.note(Kind::Decide, at, format!("makes {} its tip", network.names.block(block_hash)));
                 log.explain_last_event(

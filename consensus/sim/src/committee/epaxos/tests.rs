@@ -11,7 +11,7 @@ use super::super::tests::seeds;
 use super::super::{World, run_on};
 use super::*;
 use crate::{Options, RangeReport, Report, Timing, run_range};
-use synod_consensus_core::committee::{Footprint, Payload, Validity};
+use synod_consensus_core::committee::{Footprint, InvalidPayload, Payload, Validity};
 use synod_consensus_core::epaxos::Record;
 use synod_consensus_core::protocol::{Input, Peer};
 use synod_consensus_core::random::Random;
@@ -25,7 +25,7 @@ struct Meeting<const OF: u64>(ModelChain<EPaxos>);
 struct OneOf(u64);
 
 impl Validity for OneOf {
-    fn check(&self, payload: &Payload) -> Result<(), String> {
+    fn check(&self, payload: &Payload) -> Result<(), InvalidPayload> {
         ModelValidity.check(payload)
     }
 

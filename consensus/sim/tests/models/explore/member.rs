@@ -11,7 +11,8 @@ use std::sync::Arc;
 use alloy_primitives::{B256, Bytes};
 use sha2::{Digest, Sha256};
 use synod_consensus_core::committee::{
-    Committee, Config, Event, History, Job, Limits, MemberIndex, Outcome, Payload, Signer, Validity,
+    Committee, Config, Event, History, InvalidPayload, Job, Limits, MemberIndex, Outcome, Payload, Signer,
+    Validity,
 };
 use synod_consensus_core::{
     Durable, Effect, Frame, FrameNumber, Input, Journal, Peer, Replica, Time, Verified,
@@ -51,7 +52,7 @@ pub(crate) enum MemberEvent<M> {
 pub(crate) struct AnyBytes;
 
 impl Validity for AnyBytes {
-    fn check(&self, _: &Payload) -> Result<(), String> {
+    fn check(&self, _: &Payload) -> Result<(), InvalidPayload> {
         Ok(())
     }
 }
