@@ -280,11 +280,11 @@ fn a_rate_limit_on_submissions_is_named_and_leaves_the_payment_pending() {
 #[test]
 fn a_timeout_directly_after_a_lost_submission_says_that_it_may_have_been_sent() {
     let node = FakeNode::start();
-    node.set_submit_faults(&[SubmitFault::Hold]);
+    node.set_submit_faults(&[&[SubmitFault::Hold][..], &[SubmitFault::RequestLost; 100]].concat());
     let home = Home::connected_to(&node);
     let child = home.start(&[&SEND[..], &["--timeout", "1"]].concat());
     node.wait_for_hold();
-    // The timeout must expire while the submission is open.
+    // The timeout expires meanwhile, so the wait ends with the first resubmission.
     std::thread::sleep(Duration::from_secs(1));
     node.release();
     let error = ran(child.output_in_time()).error(5);

@@ -419,7 +419,9 @@ impl<'a> Payer<'a> {
                         }
                         report.show_fetch(done, total);
                     }
-                    self.observe(query)?
+                    let observed = self.observe(query)?;
+                    polled_at = Instant::now();
+                    observed
                 }
                 Action::Submit(transactions) => self.submit(transactions)?,
                 Action::Sleep => {
@@ -430,7 +432,7 @@ impl<'a> Payer<'a> {
                         stall = StallPeriod::begin(self.timeout);
                         last_retry = stall.since;
                     }
-                    // Only a poll that began after the deadline may end the wait. Otherwise a slow submission or
+                    // Only a poll after the deadline may end the wait. Otherwise a slow submission or
                     // a suspended process would report a payment as pending without having looked for it.
                     let waited = polled_at.saturating_duration_since(stall.since);
                     report.show(&self.progress_message(waited), self.expected_seconds(), has_progressed);

@@ -157,7 +157,7 @@ impl Payer<'_> {
         if self.journal().status(key) == Status::Pending { Some(inclusion) } else { None }
     }
 
-    /// Returns true if the wait must end. `waited` is the length of the stall when the last poll began, and
+    /// Returns true if the wait must end. `waited` is the length of the stall at the last poll, and
     /// `waits_for_depth` is true if each new block counts as progress.
     pub(super) fn should_stop_waiting(
         &mut self,
