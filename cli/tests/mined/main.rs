@@ -10,6 +10,7 @@ mod init;
 mod mining;
 mod priority;
 mod reorg;
+mod reverted_transactions;
 #[path = "../support/mod.rs"]
 mod support;
 mod testnet;

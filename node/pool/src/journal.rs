@@ -9,6 +9,9 @@
 //! The file's size is bounded. When it exceeds twice the size of the pending transactions plus `SLACK`, it is
 //! rewritten under another name, synced and renamed (GEN-12). After a failed write or sync, the log rejects
 //! all further writes (GEN-4).
+//!
+//! The rewrite keeps no transaction that a block has included. If a reorganisation reverts that block, the
+//! transaction is not logged again, because a starting node also reads the reverted blocks in its block log.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};

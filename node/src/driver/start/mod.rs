@@ -60,7 +60,7 @@ use synod_network::Network;
 use synod_pool::Changed;
 use synod_pool::journal::{JournalError, PoolLog};
 use synod_types::genesis::Ordering;
-use synod_types::{Genesis, SecretKey};
+use synod_types::{Address, Genesis, SecretKey, Transaction};
 
 pub use self::node::Node;
 pub(crate) use self::opening::network_config;
@@ -243,7 +243,7 @@ impl<'a> Startup<'a> {
         OwnKeys::open(KeyPaths::of(self.config), self.genesis.testnet, password)
     }
 
-    /// Starts transaction admission, and restores the mempool from `pool.log`.
+    /// Starts transaction admission, and restores the mempool from `pool.log` and from reverted blocks.
     fn start_intake(
         &self,
         stores: &Stores,
@@ -281,18 +281,44 @@ impl<'a> Startup<'a> {
             stop,
         };
         let (intake, workers) = Intake::start(parts).map_err(NodeError::System)?;
-        let logged = recovered.into_unfinished(|sender| head.view.account(sender).nonce);
-        if set_aside::is_recent(&config.folder, head.height()) {
+        let next_nonce = |sender: &Address| head.view.account(sender).nonce;
+        let logged = recovered.into_unfinished(next_nonce);
+        let reverted = self.reverted_transactions(stores, next_nonce);
+        if !reverted.is_empty() || set_aside::is_recent(&config.folder, head.height()) {
             // One of these payments may spend what another of them brings, so the usual check of funds would drop it.
-            let verdicts = intake.signatures.verify(logged.clone());
-            let reverted = verdicts.into_iter().flatten().collect();
-            intake.pool.reset(&head.view, head.height(), &[], reverted, Changed::Unknown);
+            let verify = |transactions| intake.signatures.verify(transactions).into_iter().flatten();
+            let submitted = verify(logged.clone()).collect();
+            let submitted = intake.pool.lock().without_replaced(submitted);
+            let returning = verify(reverted).chain(submitted).collect();
+            intake.pool.reset(&head.view, head.height(), &[], returning, Changed::Unknown);
             intake.demand.report();
         }
         let restored = intake.restore(logged);
         tracing::debug!(height = %head.height(), block = %head.hash, restored, "the ledger is open");
         summary::log_chain(head.height(), restored);
         Ok((intake, workers))
+    }
+
+    /// Returns the transactions of recently reverted blocks whose nonces are still unused (POW-9).
+    ///
+    /// `pool.log` may drop a transaction as soon as it is mined, so a reverted block can hold the only copy of an
+    /// acknowledged transaction. The block stays in the block log, so no crash during the reorganisation loses it.
+    fn reverted_transactions(
+        &self,
+        stores: &Stores,
+        next_nonce: impl Fn(&Address) -> u64,
+    ) -> Vec<Transaction> {
+        if self.genesis.ordering.has_committee() {
+            return Vec::new();
+        }
+        // Damage to blocks that are not on the chain must not keep the node from starting.
+        let headers = stores.blocks.undone().unwrap_or_default();
+        headers
+            .iter()
+            .filter_map(|header| stores.blocks.any_block(header.hash()).ok().flatten())
+            .flat_map(|block| block.transactions)
+            .filter(|transaction| transaction.body().nonce >= next_nonce(&transaction.sender()))
+            .collect()
     }
 
     fn backend(&self, shared: &NodeHandles, running: ConsensusHandles) -> NodeBackend {
