@@ -107,6 +107,17 @@ fn random_appends_rewinds_pruning_and_writes_by_another_release_keep_the_chain_c
     }
 }
 
+#[test]
+fn the_newest_reverted_blocks_are_listed_also_from_sealed_segments() {
+    let (mut log, chain) = long_log(&SimDisk::new(0), 0);
+    log.rewind(chain[1].block).unwrap();
+    log.commit().unwrap();
+
+    let reverted: Vec<Tip> = chain[2..].iter().map(|fetched| fetched.block).collect();
+    let listed = log.off_chain(reverted.len() - 1).unwrap();
+    assert_eq!(listed.iter().map(|stored| stored.block).collect::<Vec<_>>(), reverted[1..]);
+}
+
 fn long_log(disk: &SimDisk, first: u64) -> (BlockLog<SimDisk>, Vec<Fetched>) {
     let mut log = open(disk).0;
     let mut chain = base(first);
