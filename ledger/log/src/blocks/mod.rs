@@ -270,9 +270,11 @@ impl<D: Disk> BlockLog<D> {
     pub fn off_chain(&self, limit: usize) -> Result<Vec<StoredBlock>, BlockLogError> {
         let places: Vec<BlockPlace> = self.view.index().off_chain().collect();
         let newer = places[places.len().saturating_sub(limit)..].iter().map(|place| self.read(*place));
-        let taken =
-            self.older.iter().flat_map(|older| older.rewound_locations(None).map(|taken| older.read(taken)));
-        taken.take(limit.saturating_sub(places.len())).chain(newer).collect()
+        let Some(older) = &self.older else { return newer.collect() };
+
+        let sealed: Vec<_> = older.rewound_locations(None).collect();
+        let surplus = (sealed.len() + places.len()).saturating_sub(limit);
+        sealed.into_iter().skip(surplus).map(|location| older.read(location)).chain(newer).collect()
     }
 
     /// Returns whether this block is on the committed chain.
