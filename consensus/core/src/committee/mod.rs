@@ -24,6 +24,7 @@ pub(crate) mod delivery;
 mod dissent;
 pub mod fault;
 pub mod footprint;
+pub mod given;
 pub(crate) mod in_flight;
 pub mod interface;
 pub mod members;

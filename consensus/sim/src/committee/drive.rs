@@ -4,16 +4,17 @@
 use std::cell::OnceCell;
 use std::rc::Rc;
 
-use synod_types::{UnixMillis, mutant};
+use synod_types::{Height, UnixMillis, mutant};
 
 use super::application::{Chain, Node, Waiting, Wanted};
 use super::limits::backlog_limit;
 use super::ordering::{Lies, Simulated};
-use super::{BASE_TIMEOUT_MS, Envelope, Event, FaultOf, MessageOf, Packet, World};
+use super::{BASE_TIMEOUT_MS, EPOCH_MS, Envelope, Event, FaultOf, MessageOf, Packet, World};
 use crate::ledger::Complaint;
 use crate::swarm::Fault;
 use crate::trace::TraceKind;
 use crate::words::{DescribedMessage as _, Words, committee_event, short};
+use synod_consensus_core::committee::given::NextProposal;
 use synod_consensus_core::committee::{
     CommitteeMessage as _, CommitteeProtocol as _, Event as ProtocolEvent, Job, MemberIndex, Outcome,
 };
@@ -279,7 +280,12 @@ impl<C: Chain> World<C> {
                 self.note_sent(at, None, &message);
                 self.broadcast(at, message);
             }
-            Effect::Append { position, body, .. } => self.append(at, position, &body),
+            Effect::Append { position, body, digest, .. } => {
+                if let Some(digest) = digest {
+                    self.processes[at].given.note_ended(digest, self.scheduler.now());
+                }
+                self.append(at, position, &body);
+            }
             Effect::Start(Job::Assemble { max_bytes, max_transactions }) => {
                 self.assemble_payload(at, max_bytes, max_transactions);
             }
@@ -466,6 +472,9 @@ impl<C: Chain> World<C> {
         // In a real node, the thread that executes blocks also makes payloads.
         let is_executing = self.execution_us > 0 && self.processes[at].syncing.is_some();
         let is_busy = is_executing || self.processes[at].hangs_until > self.scheduler.now();
+        if !is_busy && self.assemble_given_block(at) {
+            return;
+        }
         let stamp = if is_busy { None } else { self.choose_timestamp(at) };
         let Some(wall) = stamp else {
             let again = Event::Assemble {
@@ -493,8 +502,35 @@ impl<C: Chain> World<C> {
         self.inputs.push_back((at, Input::Done(Outcome::Assembled(offer))));
     }
 
-    /// Reports the mempool's pending transactions to the protocol.
+    /// Responds to a request for a payload if a given block is missing, and returns whether it did. The block's
+    /// timestamp names the height for which it was given.
+    fn assemble_given_block(&mut self, at: usize) -> bool {
+        let process = &mut self.processes[at];
+        let offer = match process.given.next_proposal(Height(process.node.length()), process.pickup) {
+            NextProposal::FromMempool => return false,
+            NextProposal::Nothing => None,
+            NextProposal::Given(height, ()) => {
+                let wall = UnixMillis(EPOCH_MS + height.0);
+                // Like a real payload, this one names its proposer, and has the same digest if it is built again.
+                let salt = at as u64;
+                let wanted = Wanted { wall, salt, max_bytes: 0, max_transactions: 0, censors: false };
+                process.node.empty_payload(wanted)
+            }
+        };
+        self.inputs.push_back((at, Input::Done(Outcome::Assembled(offer.clone()))));
+        if let Some(offer) = offer {
+            process.given.note_proposed(offer.digest());
+            self.pool_changed(at);
+        }
+        true
+    }
+
+    /// Reports the given blocks to the protocol, or else the mempool's pending transactions.
     pub(super) fn pool_changed(&mut self, at: usize) {
+        if let Some((since, bytes)) = self.processes[at].given_demand() {
+            let demand = Input::Demand { oldest_since: Some(since), turn_since: None, bytes };
+            return self.inputs.push_back((at, demand));
+        }
         let Waiting { oldest_since, bytes } = self.processes[at].node.waiting();
         let turn_since = self.processes[at].node.turn_since(self.scheduler.now());
         self.inputs.push_back((at, Input::Demand { oldest_since, turn_since, bytes }));
@@ -528,12 +564,18 @@ impl<C: Chain> World<C> {
             }
             ProtocolEvent::Abandoned { digest } => {
                 self.processes[at].node.abandoned(digest);
+                self.processes[at].given.note_ended(digest, self.scheduler.now());
                 self.pool_changed(at);
                 self.count_coverage("proposal abandoned");
             }
             ProtocolEvent::LeaderChanged { view, .. } if view <= C::Ordering::FIRST_VIEW => {}
             ProtocolEvent::LeaderChanged { .. } => self.count_coverage("view change"),
-            ProtocolEvent::Pickup(pickup) => self.processes[at].pickup = pickup,
+            ProtocolEvent::Pickup(pickup) => {
+                self.processes[at].pickup = pickup;
+                if self.processes[at].given_demand().is_some() {
+                    self.pool_changed(at);
+                }
+            }
             ProtocolEvent::Urge { leader } => self.forward_overdue_transaction(at, leader),
             // The oracles compare the honest members' blocks directly.
             ProtocolEvent::Dissent { .. } => {}

@@ -18,6 +18,8 @@ mod epaxos;
 mod epochs;
 mod fast_paxos;
 pub mod figures;
+#[cfg(test)]
+mod given_blocks;
 mod ledger;
 mod limits;
 mod model;

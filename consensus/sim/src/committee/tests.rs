@@ -3,7 +3,7 @@ use crate::committee::figures::{figures, syncs};
 use crate::committee::twins::{CASES, run_case};
 #[cfg(feature = "mutants")]
 use crate::mutants::{Mutant, hunt};
-use crate::{Fault, Options, RangeReport, Subject, run, run_range};
+use crate::{Fault, Options, RangeReport, Report, Subject, run, run_range};
 use synod_consensus_core::bpcon::Bpcon;
 use synod_consensus_core::epaxos::EPaxos;
 use synod_consensus_core::fast_paxos::FastPaxos;
@@ -22,9 +22,18 @@ pub(super) fn seeds(default: u64) -> u64 {
 
 /// Runs `count` seeds, starting at `SYNOD_SIM_FIRST`. None may break a rule.
 pub(super) fn run_without_violation(options: &Options, count: u64) -> RangeReport {
+    run_without_violation_with(options, &run, count)
+}
+
+/// Like [`run_without_violation`], with another kind of run.
+pub(super) fn run_without_violation_with(
+    options: &Options,
+    run: &dyn Fn(&Options) -> Report,
+    count: u64,
+) -> RangeReport {
     let seeds = seed_range(count);
     let mut range = RangeReport::starting_at(seeds.start);
-    run_range(&mut range, options, &run, seeds.end, 1, |_| true);
+    run_range(&mut range, options, run, seeds.end, 1, |_| true);
     println!(
         "{} runs, {} events, {} short; {:?}",
         range.runs, range.events, range.short_runs, range.coverage
@@ -340,12 +349,7 @@ fn every_pbft_mutant_is_detected() {
 }
 
 #[cfg(feature = "mutants")]
-pub(super) fn hunt_all(
-    mutants: &[Mutant],
-    runs: &Options,
-    run: &dyn Fn(&Options) -> crate::Report,
-    budget: u64,
-) {
+pub(super) fn hunt_all(mutants: &[Mutant], runs: &Options, run: &dyn Fn(&Options) -> Report, budget: u64) {
     let mut survivors = Vec::new();
     for prey in mutants {
         let mut runs = runs.clone();
