@@ -37,7 +37,7 @@ impl Outlet<Agreement> for BenchOutlet {
                 body: body.clone(),
                 digest: digest.unwrap_or_default(),
             },
-            Effect::Start(Job::Assemble { max_bytes, max_transactions }) => {
+            Effect::Start(Job::Assemble { max_bytes, max_transactions, .. }) => {
                 let max_bytes = *max_bytes;
                 let most = *max_transactions;
                 return self.assemble(max_bytes, most).map_err(|_| Box::new(effect));

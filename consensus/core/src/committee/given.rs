@@ -1,122 +1,111 @@
 //! Decides when a member proposes the blocks that a test network's gateway has given it.
 //!
-//! Each block is given for one height, and only one member may propose it, because every decided payload becomes a
-//! block. Under a protocol with a leader, all members hold the blocks, and the backups replace a leader that does not
-//! propose them. Under EPaxos, only the member that is no standby holds them.
+//! Every decided payload becomes a block, so each given block may be decided only once. A member therefore proposes
+//! the block for the height that the protocol names in [`super::Job::Assemble`]. It keeps no list of its own
+//! proposals, which would miss those of an earlier leader and those from before a restart.
+//!
+//! Under a protocol with a leader, all members hold the blocks, and the backups replace a leader that does not propose
+//! them. Under EPaxos, the proposals of two members never compete for a slot, so only the member that is no standby
+//! holds them. If the gateway turns to another member while a proposal is open, both proposals may become blocks.
 
 use std::ops::RangeInclusive;
 
-use alloy_primitives::B256;
 use synod_types::genesis::Ordering;
 use synod_types::{Height, mutant};
 
 use super::Pickup;
 use crate::time::Time;
 
-/// A request for consecutive blocks, from whose `content` the driver builds their payloads.
-#[derive(Debug, Clone)]
-pub struct GivenRequest<T> {
-    /// The protocol of the member's epoch.
-    pub ordering: Ordering,
-    /// The heights of the blocks.
-    pub heights: RangeInclusive<Height>,
-    /// True if the gateway waits for another member.
-    pub standby: bool,
-    /// The times and transactions of the blocks.
-    pub content: T,
-}
-
-/// The given blocks that are not in the chain yet.
+/// The heights of the consecutive blocks that a member has been given.
 #[derive(Debug)]
-pub struct GivenQueue<T> {
-    request: Option<GivenRequest<T>>,
-    /// The digests of the payloads that this member has proposed, and that are neither executed nor abandoned.
-    in_flight: Vec<B256>,
+pub struct GivenHeights {
+    ordering: Ordering,
+    heights: RangeInclusive<Height>,
+    /// The height of the chain at the last report of the demand.
+    head: Height,
     /// When the blocks were given, or when the chain last grew.
     waiting_since: Time,
 }
 
-/// What a member should propose next.
-#[derive(Debug, PartialEq, Eq)]
-pub enum NextProposal<T> {
-    /// No given block is missing.
-    FromMempool,
-    /// A payload from the mempool would take the height of a given block.
-    Nothing,
-    /// The block at this height, of the request with this content.
-    Given(Height, T),
-}
-
-impl<T> Default for GivenQueue<T> {
-    fn default() -> Self {
-        Self { request: None, in_flight: Vec::new(), waiting_since: Time(0) }
-    }
-}
-
-impl<T: Clone + PartialEq> GivenQueue<T> {
-    /// Replaces the given blocks.
-    pub fn replace(&mut self, request: GivenRequest<T>, now: Time) {
-        if request.standby && request.ordering == Ordering::EPaxos && !mutant!("given-standby-proposes") {
-            // Another member proposes now, so this member must not go on with the blocks of an earlier request.
-            *self = Self::default();
-            return;
+impl GivenHeights {
+    /// Accepts the gateway's request, or returns `None` if this member must leave the blocks to another one.
+    pub fn new(
+        ordering: Ordering,
+        heights: RangeInclusive<Height>,
+        standby: bool,
+        now: Time,
+    ) -> Option<Self> {
+        if standby && ordering == Ordering::EPaxos && !mutant!("given-standby-proposes") {
+            return None;
         }
-        // The gateway repeats a request whose connection has broken. If this member forgot its open proposals, it
-        // would propose their blocks a second time.
-        let is_repeated = self
-            .request
-            .as_ref()
-            .is_some_and(|known| known.heights == request.heights && known.content == request.content);
-        if !is_repeated || mutant!("given-repeat-forgets") {
-            self.in_flight.clear();
-            self.waiting_since = now;
-        }
-        self.request = Some(request);
+        Some(Self { ordering, heights, head: Height(0), waiting_since: now })
     }
 
-    /// Returns the content of this member's next payload, if its chain ends at `head`.
-    pub fn next_proposal(&self, head: Height, pickup: Pickup) -> NextProposal<T> {
-        let Some(request) = self.unfinished(head) else { return NextProposal::FromMempool };
-        match self.height_to_propose(request, head, pickup) {
-            Some(height) => NextProposal::Given(height, request.content.clone()),
-            None => NextProposal::Nothing,
-        }
+    /// True if a chain that ends at `head` has a block at every given height.
+    pub fn is_finished(&self, head: Height) -> bool {
+        head >= *self.heights.end()
     }
 
-    /// Records that this member has built the payload that [`Self::next_proposal`] returned.
-    pub fn note_proposed(&mut self, digest: B256) {
-        self.in_flight.push(digest);
-    }
-
-    /// Records that a payload was executed or abandoned.
-    pub fn note_ended(&mut self, digest: B256, now: Time) {
-        self.in_flight.retain(|own| *own != digest);
-        self.waiting_since = now;
+    /// Returns the height of the given block to propose, if any. The chain ends at `head`, and the protocol has
+    /// requested a payload for the height `requested`.
+    pub fn height_to_propose(&self, head: Height, requested: Height, pickup: Pickup) -> Option<Height> {
+        let after_head = Height(head.0 + 1);
+        // The protocol learns of fetched blocks later than the ledger.
+        let height = if mutant!("given-open-slots-ignored") { after_head } else { requested.max(after_head) };
+        // Without a leader's order, concurrent payloads may be decided in any order, which would mix up their times.
+        let must_wait =
+            height > after_head && matches!(self.ordering, Ordering::EPaxos | Ordering::FastPaxos);
+        (self.is_proposer(pickup) && !must_wait && self.heights.contains(&height)).then_some(height)
     }
 
     /// Returns the demand to report instead of the mempool's: since when a block has been waiting, and a size in bytes.
     /// Returns `None` if no given block is missing after `head`.
-    pub fn demand(&self, head: Height, pickup: Pickup) -> Option<(Time, u64)> {
-        let height = self.height_to_propose(self.unfinished(head)?, head, pickup);
+    pub fn demand(&mut self, head: Height, pickup: Pickup, now: Time) -> Option<(Time, u64)> {
+        if self.is_finished(head) {
+            return None;
+        }
+        if head > self.head {
+            self.head = head;
+            self.waiting_since = now;
+        }
         // A large demand makes the leader propose the next block while earlier ones are undecided.
-        let bytes = if height.is_some() { u32::MAX.into() } else { 0 };
+        let bytes = if self.is_proposer(pickup) { u32::MAX.into() } else { 0 };
         Some((self.waiting_since, bytes))
     }
 
-    fn unfinished(&self, head: Height) -> Option<&GivenRequest<T>> {
-        self.request.as_ref().filter(|request| head < *request.heights.end())
+    /// Every Fast Paxos member could propose in a fast round. Only the leader's pickup is not late.
+    fn is_proposer(&self, pickup: Pickup) -> bool {
+        self.ordering != Ordering::FastPaxos || pickup != Pickup::Late
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// True if a member with an empty chain and two given blocks proposes one for the height `requested`.
+    fn proposes(ordering: Ordering, standby: bool, requested: u64, pickup: Pickup) -> bool {
+        let given = GivenHeights::new(ordering, Height(1)..=Height(2), standby, Time(0));
+        given.is_some_and(|given| given.height_to_propose(Height(0), Height(requested), pickup).is_some())
     }
 
-    /// Returns the height of the given block that this member may propose now, if any.
-    fn height_to_propose(&self, request: &GivenRequest<T>, head: Height, pickup: Pickup) -> Option<Height> {
-        // Without a leader's order, concurrent payloads may be decided in any order, which would mix up their times.
-        let may_propose = match request.ordering {
-            Ordering::EPaxos => self.in_flight.is_empty(),
-            // Every member could propose in a fast round. Only the leader's pickup is not late.
-            Ordering::FastPaxos => self.in_flight.is_empty() && pickup != Pickup::Late,
-            _ => true,
-        };
-        let height = Height(head.0 + 1 + self.in_flight.len() as u64);
-        (may_propose && request.heights.contains(&height)).then_some(height)
+    /// An EPaxos member has the pickup of a sole proposer at its start, and just after a connection has broken.
+    #[test]
+    fn under_epaxos_one_member_proposes_one_block_at_a_time_whatever_its_pickup() {
+        for pickup in [Pickup::AtOnce, Pickup::Soon, Pickup::Late] {
+            assert!(!proposes(Ordering::EPaxos, true, 1, pickup));
+            assert!(proposes(Ordering::EPaxos, false, 1, pickup));
+            assert!(!proposes(Ordering::EPaxos, false, 2, pickup));
+        }
+    }
+
+    #[test]
+    fn under_fast_paxos_only_the_leader_proposes_one_block_at_a_time() {
+        for standby in [true, false] {
+            assert!(proposes(Ordering::FastPaxos, standby, 1, Pickup::AtOnce));
+            assert!(proposes(Ordering::FastPaxos, standby, 1, Pickup::Soon));
+            assert!(!proposes(Ordering::FastPaxos, standby, 1, Pickup::Late));
+            assert!(!proposes(Ordering::FastPaxos, standby, 2, Pickup::Soon));
+        }
     }
 }

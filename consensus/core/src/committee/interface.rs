@@ -188,6 +188,8 @@ pub struct History {
 pub enum Job {
     /// Build a payload from the mempool within the given limits, and respond with [`Outcome::Assembled`].
     Assemble {
+        /// The height that the payload is expected to get, after the blocks that are decided or proposed.
+        height: Height,
         /// The maximum size of the payload, in bytes.
         max_bytes: usize,
         /// The maximum number of transactions in the payload.

@@ -167,6 +167,16 @@ impl Common {
     /// Requests a payload for the next slot from the mempool, if enough bytes are pending and another
     /// instance may begin.
     pub(crate) fn request_payload<P: CommitteeProtocol>(&mut self, next: Slot, cx: &mut Context<'_, P>) {
+        self.request_payload_expecting(next, next, cx);
+    }
+
+    /// Like [`Self::request_payload`], for a protocol that assigns the slot later, and expects it to be `expected`.
+    pub(crate) fn request_payload_expecting<P: CommitteeProtocol>(
+        &mut self,
+        next: Slot,
+        expected: Slot,
+        cx: &mut Context<'_, P>,
+    ) {
         let is_busy = next.0 > self.delivered.0 + 1;
         if !is_busy {
             self.in_flight.clear();
@@ -180,7 +190,8 @@ impl Common {
             let limits = &self.config.limits;
             let max_bytes = self.in_flight.max_payload_bytes(limits);
             let max_transactions = limits.batch_transactions;
-            self.start_assembly(Job::Assemble { max_bytes, max_transactions }, cx);
+            let height = self.height(expected);
+            self.start_assembly(Job::Assemble { height, max_bytes, max_transactions }, cx);
         }
     }
 

@@ -35,6 +35,14 @@ impl EPaxos {
         self.common.is_voter() && self.newest_cut().last() < self.common.delivered
     }
 
+    /// Returns the slot that this member's next payload gets if no other member proposes.
+    pub(super) fn expected_slot(&self) -> Slot {
+        let me = self.common.me();
+        let own = self.open.iter().filter(|(id, _)| id.kind == Kind::Payload && Some(id.at.member) == me);
+        let pending = own.filter(|(_, instance)| !instance.is_committed_as_no_op()).count();
+        Slot(self.newest_cut().last().0 + 1 + pending as u64)
+    }
+
     /// Applies the next cut (batch of instances to execute). The cut is made durable before its first block.
     pub(super) fn apply_cut(&mut self, cut: Cut, cx: &mut Cx<'_>) {
         self.persist(Record::Cut(cut.clone()), cx);

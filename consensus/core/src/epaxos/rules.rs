@@ -172,7 +172,7 @@ impl Rules for EPaxos {
         self.report_pickup_delay(cx);
         if self.may_propose() {
             let next = Slot(self.common.delivered.0 + 1 + self.own_unexecuted_count(Kind::Payload) as u64);
-            self.common.request_payload(next, cx);
+            self.common.request_payload_expecting(next, self.expected_slot(), cx);
             match self.first_connected_member(cx.now()).filter(|lowest| Some(*lowest) != self.common.me()) {
                 None => self.common.request_heartbeat(next, cx),
                 Some(lowest) => self.common.request_heartbeat_for(lowest, next, cx),

@@ -14,7 +14,6 @@ use crate::ledger::Complaint;
 use crate::swarm::Fault;
 use crate::trace::TraceKind;
 use crate::words::{DescribedMessage as _, Words, committee_event, short};
-use synod_consensus_core::committee::given::NextProposal;
 use synod_consensus_core::committee::{
     CommitteeMessage as _, CommitteeProtocol as _, Event as ProtocolEvent, Job, MemberIndex, Outcome,
 };
@@ -280,18 +279,13 @@ impl<C: Chain> World<C> {
                 self.note_sent(at, None, &message);
                 self.broadcast(at, message);
             }
-            Effect::Append { position, body, digest, .. } => {
-                if let Some(digest) = digest {
-                    self.processes[at].given.note_ended(digest, self.scheduler.now());
-                }
-                self.append(at, position, &body);
-            }
-            Effect::Start(Job::Assemble { max_bytes, max_transactions }) => {
-                self.assemble_payload(at, max_bytes, max_transactions);
+            Effect::Append { position, body, .. } => self.append(at, position, &body),
+            Effect::Start(Job::Assemble { height, max_bytes, max_transactions }) => {
+                self.assemble_payload(at, height, max_bytes, max_transactions);
             }
             Effect::Start(Job::Heartbeat) => {
                 self.count_coverage("heartbeat block");
-                self.assemble_payload(at, 0, 0);
+                self.assemble_payload(at, Height(0), 0, 0);
             }
             Effect::Start(Job::Fetch { certificate }) => self.begin_fetch(at, certificate),
             Effect::Accuse { peer, fault } => self.record_accusation(at, peer, &fault),
@@ -468,11 +462,17 @@ impl<C: Chain> World<C> {
 
     /// Responds to the protocol's request for a payload. A `max_bytes` of 0 requests an empty heartbeat
     /// payload.
-    pub(super) fn assemble_payload(&mut self, at: usize, max_bytes: usize, max_transactions: usize) {
+    pub(super) fn assemble_payload(
+        &mut self,
+        at: usize,
+        height: Height,
+        max_bytes: usize,
+        max_transactions: usize,
+    ) {
         // In a real node, the thread that executes blocks also makes payloads.
         let is_executing = self.execution_us > 0 && self.processes[at].syncing.is_some();
         let is_busy = is_executing || self.processes[at].hangs_until > self.scheduler.now();
-        if !is_busy && self.assemble_given_block(at) {
+        if !is_busy && self.assemble_given_block(at, height) {
             return;
         }
         let stamp = if is_busy { None } else { self.choose_timestamp(at) };
@@ -480,6 +480,7 @@ impl<C: Chain> World<C> {
             let again = Event::Assemble {
                 process: at as u8,
                 run: self.processes[at].run,
+                height,
                 max_bytes,
                 max_transactions,
             };
@@ -504,22 +505,27 @@ impl<C: Chain> World<C> {
 
     /// Responds to a request for a payload if a given block is missing, and returns whether it did. The block's
     /// timestamp names the height for which it was given.
-    fn assemble_given_block(&mut self, at: usize) -> bool {
-        let process = &mut self.processes[at];
-        let offer = match process.given.next_proposal(Height(process.node.length()), process.pickup) {
-            NextProposal::FromMempool => return false,
-            NextProposal::Nothing => None,
-            NextProposal::Given(height, ()) => {
-                let wall = UnixMillis(EPOCH_MS + height.0);
-                // Like a real payload, this one names its proposer, and has the same digest if it is built again.
-                let salt = at as u64;
-                let wanted = Wanted { wall, salt, max_bytes: 0, max_transactions: 0, censors: false };
-                process.node.empty_payload(wanted)
-            }
+    fn assemble_given_block(&mut self, at: usize, requested: Height) -> bool {
+        let process = &self.processes[at];
+        let head = Height(process.node.length());
+        let Some(given) = process.given.as_ref().filter(|given| !given.is_finished(head)) else {
+            return false;
         };
-        self.inputs.push_back((at, Input::Done(Outcome::Assembled(offer.clone()))));
-        if let Some(offer) = offer {
-            process.given.note_proposed(offer.digest());
+        let offer = given.height_to_propose(head, requested, process.pickup).and_then(|height| {
+            let wall = UnixMillis(EPOCH_MS + height.0);
+            // Like a real payload, this one names its proposer, and has the same digest if it is built again.
+            let salt = at as u64;
+            process.node.empty_payload(Wanted {
+                wall,
+                salt,
+                max_bytes: 0,
+                max_transactions: 0,
+                censors: false,
+            })
+        });
+        let is_built = offer.is_some();
+        self.inputs.push_back((at, Input::Done(Outcome::Assembled(offer))));
+        if is_built {
             self.pool_changed(at);
         }
         true
@@ -527,7 +533,11 @@ impl<C: Chain> World<C> {
 
     /// Reports the given blocks to the protocol, or else the mempool's pending transactions.
     pub(super) fn pool_changed(&mut self, at: usize) {
-        if let Some((since, bytes)) = self.processes[at].given_demand() {
+        let process = &mut self.processes[at];
+        let head = Height(process.node.length());
+        if let Some(given) = &mut process.given
+            && let Some((since, bytes)) = given.demand(head, process.pickup, self.scheduler.now())
+        {
             let demand = Input::Demand { oldest_since: Some(since), turn_since: None, bytes };
             return self.inputs.push_back((at, demand));
         }
@@ -564,7 +574,6 @@ impl<C: Chain> World<C> {
             }
             ProtocolEvent::Abandoned { digest } => {
                 self.processes[at].node.abandoned(digest);
-                self.processes[at].given.note_ended(digest, self.scheduler.now());
                 self.pool_changed(at);
                 self.count_coverage("proposal abandoned");
             }
@@ -572,7 +581,7 @@ impl<C: Chain> World<C> {
             ProtocolEvent::LeaderChanged { .. } => self.count_coverage("view change"),
             ProtocolEvent::Pickup(pickup) => {
                 self.processes[at].pickup = pickup;
-                if self.processes[at].given_demand().is_some() {
+                if self.processes[at].given.is_some() {
                     self.pool_changed(at);
                 }
             }

@@ -1,6 +1,6 @@
 //! Searches for extra or misplaced blocks when a test network's gateway gives the members their blocks.
 //!
-//! The members follow the node's rules ([`GivenRequest`]) under the usual faults. The gateway waits until its *reader*
+//! The members follow the node's rules ([`GivenHeights`]) under the usual faults. The gateway waits until its *reader*
 //! has the blocks as final, and meanwhile repeats its request and changes the reader. Each height must hold the block
 //! that was given for it, or the empty payload with which a new leader fills a gap. No further block may follow.
 
@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 
 use synod_consensus_core::bpcon::Bpcon;
 use synod_consensus_core::committee::Payload;
-use synod_consensus_core::committee::given::GivenRequest;
+use synod_consensus_core::committee::given::GivenHeights;
 use synod_consensus_core::epaxos::EPaxos;
 use synod_consensus_core::fast_paxos::FastPaxos;
 use synod_consensus_core::paxos::Paxos;
@@ -54,7 +54,7 @@ fn each_given_block_is_made_once_under_every_ordering() {
 fn every_mutant_of_the_given_blocks_is_detected() {
     use crate::mutants::caught_by_simulation;
     let mutants = [
-        caught_by_simulation("given-repeat-forgets", "a block is proposed again while it is undecided"),
+        caught_by_simulation("given-open-slots-ignored", "a block is proposed again while it is undecided"),
         caught_by_simulation("given-standby-proposes", "every EPaxos member proposes its own copy"),
     ];
     super::tests::hunt_all(&mutants, &options(Subject::EPaxos), &Gateway::<EPaxos>::run, seeds(10));
@@ -143,8 +143,8 @@ impl<P: Simulated> Gateway<P> {
             if world.random.chance(200_000) {
                 self.requests.push((at, heights, standby));
             } else if world.processes[at].replica.is_some() {
-                let request = GivenRequest { ordering, heights, standby, content: () };
-                world.processes[at].given.replace(request, world.scheduler.now());
+                world.processes[at].given =
+                    GivenHeights::new(ordering, heights, standby, world.scheduler.now());
                 world.pool_changed(at);
                 world.feed_queued_inputs();
             }

@@ -154,7 +154,7 @@ enum Event<T, P: Protocol> {
     JournalSynced { process: u8, run: u32 },
     BlocksSynced { process: u8, run: u32 },
     Installed { process: u8, run: u32 },
-    Assemble { process: u8, run: u32, max_bytes: usize, max_transactions: usize },
+    Assemble { process: u8, run: u32, height: Height, max_bytes: usize, max_transactions: usize },
     AskNext { process: u8, run: u32 },
     Restart { process: u8 },
     Rejoin { process: u8 },
@@ -487,9 +487,9 @@ impl<C: Chain> World<C> {
             Event::JournalSynced { process, run } => self.journal_synced(process, run),
             Event::BlocksSynced { process, run } => self.blocks_synced(process, run),
             Event::Installed { process, run } => self.complete_block_fetch(process.into(), run),
-            Event::Assemble { process, run, max_bytes, max_transactions } => {
+            Event::Assemble { process, run, height, max_bytes, max_transactions } => {
                 if self.processes[usize::from(process)].run == run {
-                    self.assemble_payload(process.into(), max_bytes, max_transactions);
+                    self.assemble_payload(process.into(), height, max_bytes, max_transactions);
                 }
             }
             Event::AskNext { process, run } => {

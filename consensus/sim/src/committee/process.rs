@@ -10,7 +10,7 @@ use super::clocks::ClockReader;
 use super::epochs::Memory;
 use super::ordering::Simulated;
 use super::sync::Fetching;
-use synod_consensus_core::committee::given::GivenQueue;
+use synod_consensus_core::committee::given::GivenHeights;
 use synod_consensus_core::committee::{Certificate, Committee, History, MemberIndex, Pickup, Signer};
 use synod_consensus_core::journal::Frame;
 use synod_consensus_core::protocol::Peer;
@@ -76,7 +76,7 @@ pub(super) struct Process<N, P: Simulated> {
     /// How long the process waits before it proposes transactions that were submitted to other nodes.
     pub(super) pickup: Pickup,
     /// The blocks that a test network's gateway has given to the process.
-    pub(super) given: GivenQueue<()>,
+    pub(super) given: Option<GivenHeights>,
 }
 
 impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
@@ -116,7 +116,7 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
             attested: BTreeMap::new(),
             config: None,
             pickup: Pickup::default(),
-            given: GivenQueue::default(),
+            given: None,
         }
     }
 
@@ -131,11 +131,6 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
 
     pub(super) fn has_blocks(&self) -> bool {
         self.node.length() > 0
-    }
-
-    /// Returns the demand that replaces the mempool's while a given block is missing.
-    pub(super) fn given_demand(&self) -> Option<(Time, u64)> {
-        self.given.demand(Height(self.node.length()), self.pickup)
     }
 
     /// Returns the height of the newest certificate that the process knows, or 0 while it is down.
@@ -187,6 +182,6 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
         self.syncing = None;
         self.fetching = None;
         self.pickup = Pickup::default();
-        self.given = GivenQueue::default();
+        self.given = None;
     }
 }

@@ -45,6 +45,8 @@ pub(in crate::driver) enum CommitteeTask {
     },
     /// Builds a proposal from pending transactions, and returns it to the consensus thread as `Assembled`.
     Assemble {
+        /// The height that the protocol expects the payload to get.
+        height: Height,
         /// The maximum size of the payload, in bytes.
         max_bytes: usize,
         /// The maximum number of transactions in the payload.
@@ -103,15 +105,14 @@ impl LedgerWorker for CommitteeExecutor {
                 context.intake.execution.start(Instant::now());
                 self.append(position, &body, digest, context)
             }
-            CommitteeTask::Assemble { max_bytes, max_transactions } => {
-                let payload = match context.intake.demand.next_proposal(context.ledger.head().height()) {
+            CommitteeTask::Assemble { height, max_bytes, max_transactions } => {
+                let head = context.ledger.head().height();
+                let payload = match context.intake.demand.next_proposal(head, height) {
                     NextProposal::FromMempool => {
                         let Some(time) = self.timestamp_or_postpone(task) else { return Ok(()) };
                         self.assemble(time, max_bytes, max_transactions, context)
                     }
-                    NextProposal::Given(time, transactions) => {
-                        self.assemble_given(time, transactions, context)
-                    }
+                    NextProposal::Given(time, transactions) => self.assemble_given(time, transactions),
                     NextProposal::Nothing => None,
                 };
                 let is_given = payload.is_some();
@@ -262,7 +263,6 @@ impl CommitteeExecutor {
         if let Some(digest) = digest {
             context.intake.pool.left_out(digest, &extended.left_out, &extended.executed.view);
             context.note_decided(digest);
-            context.intake.demand.note_payload_ended(digest);
         }
         Ok(())
     }
@@ -331,18 +331,12 @@ impl CommitteeExecutor {
     }
 
     /// Builds the payload of a block from the test controls.
-    fn assemble_given(
-        &self,
-        time: UnixMillis,
-        transactions: Vec<VerifiedTransaction>,
-        context: &CommitteeContext,
-    ) -> Option<Payload> {
+    fn assemble_given(&self, time: UnixMillis, transactions: Vec<VerifiedTransaction>) -> Option<Payload> {
         if self.shared_epoch.current().epoch() != self.record.epoch {
             return None;
         }
         let (proposer, fee_recipient) = self.proposer_and_fee_recipient();
         let payload = payload_of(time, proposer, fee_recipient, &transactions)?;
-        context.intake.demand.given.note_proposed(payload.digest());
         self.checked.keep(&payload, Proposal { time, proposer, fee_recipient, transactions });
         Some(payload)
     }

@@ -12,7 +12,7 @@ use synod_consensus_core::Time;
 use synod_consensus_core::committee::Pickup;
 use synod_pool::verify::Verdicts;
 use synod_pool::{BlockCapacity, Origin, Waits};
-use synod_types::{B256, Height, TransactionId, UnixMillis, VerifiedTransaction};
+use synod_types::{Height, TransactionId, UnixMillis, VerifiedTransaction};
 
 use super::shared_pool::SharedPool;
 use crate::driver::clock::Clock;
@@ -86,15 +86,10 @@ impl DemandReport {
         self.report_locked(&mut self.last());
     }
 
-    /// Returns the source of this member's next payload, if its chain ends at `head`.
-    pub(in crate::driver) fn next_proposal(&self, head: Height) -> NextProposal {
+    /// Returns the source of the payload that the protocol has requested for a height, if the chain ends at `head`.
+    pub(in crate::driver) fn next_proposal(&self, head: Height, requested: Height) -> NextProposal {
         let pickup = self.waits().pickup;
-        self.given.next_proposal(head, pickup)
-    }
-
-    /// Records that a payload was executed or abandoned, in case it holds a given block.
-    pub(in crate::driver) fn note_payload_ended(&self, digest: B256) {
-        self.given.note_ended(digest, self.clock.now());
+        self.given.next_proposal(head, requested, pickup)
     }
 
     /// Counts bytes that have entered the mempool, and notifies the consensus thread if a report is due.
@@ -198,7 +193,7 @@ impl DemandReport {
             demand.bytes = due.bytes as u64;
             *last = LastDemand { waits: due.bytes > 0, unreported_bytes: 0, due_at: due.next_at };
         }
-        let given = self.given.demand(self.pool.height_and_base_fee().0, waits.pickup);
+        let given = self.given.demand(self.pool.height_and_base_fee().0, waits.pickup, self.clock.now());
         let given =
             given.map(|(since, bytes)| PendingSummary { oldest_since: Some(since), turn_since: None, bytes });
         self.board.write(given.unwrap_or(demand));

@@ -67,10 +67,10 @@ impl Outlet<Agreement> for CommitteeOutlet {
                     settled,
                 });
             }
-            Effect::Start(Job::Assemble { max_bytes, max_transactions }) => {
-                let task = CommitteeTask::Assemble { max_bytes, max_transactions };
+            Effect::Start(Job::Assemble { height, max_bytes, max_transactions }) => {
+                let task = CommitteeTask::Assemble { height, max_bytes, max_transactions };
                 return self.queue_ledger_task(task, || {
-                    Effect::Start(Job::Assemble { max_bytes, max_transactions })
+                    Effect::Start(Job::Assemble { height, max_bytes, max_transactions })
                 });
             }
             Effect::Start(Job::Heartbeat) => {
@@ -153,7 +153,6 @@ impl CommitteeOutlet {
             }
             Event::Abandoned { digest } => {
                 self.pool.end_proposal(digest);
-                self.demand.note_payload_ended(digest);
                 self.demand.report();
             }
             Event::LeaderChanged { view, leader } => {
