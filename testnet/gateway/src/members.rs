@@ -176,7 +176,14 @@ impl Members {
                 }
             }
             let reader = &mut nodes[reader];
-            reader.post(&request(reader, false), READER_TIMEOUT)
+            let was_paused = reader.was_paused;
+            let response = reader.post(&request(reader, false), READER_TIMEOUT);
+            // A reader that is paused during the call may act on it when it resumes. If another node took over
+            // unnoticed, both could make the same block.
+            if reader.was_paused && !was_paused {
+                return Err(NoResponse::Timeout);
+            }
+            response
         })?)
     }
 
