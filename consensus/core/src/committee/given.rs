@@ -50,8 +50,11 @@ impl GivenHeights {
     /// requested a payload for the height `requested`.
     pub fn height_to_propose(&self, head: Height, requested: Height, pickup: Pickup) -> Option<Height> {
         let after_head = Height(head.0 + 1);
-        // The protocol learns of fetched blocks later than the ledger.
-        let height = if mutant!("given-open-slots-ignored") { after_head } else { requested.max(after_head) };
+        let height = if mutant!("given-open-slots-ignored") { after_head } else { requested };
+        // The protocol learns of fetched blocks later than the ledger. Until then, its heights hide its open proposals.
+        if height < after_head {
+            return None;
+        }
         // Without a leader's order, concurrent payloads may be decided in any order, which would mix up their times.
         let must_wait =
             height > after_head && matches!(self.ordering, Ordering::EPaxos | Ordering::FastPaxos);
@@ -97,6 +100,13 @@ mod tests {
             assert!(proposes(Ordering::EPaxos, false, 1, pickup));
             assert!(!proposes(Ordering::EPaxos, false, 2, pickup));
         }
+    }
+
+    #[test]
+    fn nothing_is_proposed_while_the_protocol_lags_behind_the_ledger() {
+        let given = GivenHeights::new(Ordering::EPaxos, Height(6)..=Height(6), false, Time(0)).unwrap();
+        let proposed = |requested| given.height_to_propose(Height(5), Height(requested), Pickup::Soon);
+        assert_eq!([4, 5, 6].map(proposed), [None, None, Some(Height(6))]);
     }
 
     #[test]

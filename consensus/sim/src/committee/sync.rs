@@ -124,5 +124,9 @@ impl<C: Chain> World<C> {
             self.notify_if_epoch_ended(at, position);
         }
         self.feed(at, Input::Done(Outcome::Installed { position, block_hash }));
+        if self.processes[at].given.is_some() {
+            self.pool_changed(at);
+            self.feed_queued_inputs();
+        }
     }
 }

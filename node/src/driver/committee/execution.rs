@@ -167,6 +167,8 @@ impl LedgerWorker for CommitteeExecutor {
                 let head = context.ledger.head();
                 let position = head.commitment.position;
                 context.send_result(Input::Done(Outcome::Installed { position, block_hash: head.hash }));
+                // No given block is proposed during a fetch.
+                context.intake.demand.report();
                 Ok(())
             }
         }
