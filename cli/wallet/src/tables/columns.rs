@@ -190,16 +190,11 @@ impl Columns<'_> {
         }
     }
 
-    /// Returns true if a column is blank, and has a title such as `Due` or `Balance`. A blank `Paid` or `Payment date` is
-    /// harmless, because it is filled in after the payment.
+    /// Returns true if a column is blank, and has a title such as `Due` or `Balance`.
     fn may_say_nothing_is_owed(&self, column: usize) -> bool {
-        let title = &self.titles[column];
-        let is_blank = |cell: &str| cell.is_empty() || list_contains_word("- – — n/a nil none", cell);
-        let is_harmless = titles::is_label(title)
-            || titles::is_closed_status(title)
-            || has_any_word(title, NOTES)
-            || has_any_word(title, "date status method type by tx hash");
-        titles::may_describe_money(title) && !is_harmless && self.cells(column).all(is_blank)
+        let is_blank =
+            |cell: &str| cell.is_empty() || list_contains_word("- -- – — n/a n.a. #n/a nil none", cell);
+        titles::describes_debt(&self.titles[column]) && self.cells(column).all(is_blank)
     }
 
     /// Returns true if a column's numbers label or count the rows, or are part of a remark such as `10 GB`.

@@ -405,14 +405,17 @@ fn a_blank_column_of_money_is_a_rival_of_the_amounts() {
         "To be paid,Amount",
         "Balance (SYN),Invoice amount",
         "Net pay,Gross amount",
+        "Balance to date,Amount",
     ] {
-        for blank in ["", "-", "nil"] {
+        for blank in ["", "-", "nil", "#N/A"] {
             assert_rejected(&list(titles, blank), "several columns may hold amounts");
         }
     }
     assert_eq!(table(&list("Due,Amount", ""), None, Some("Amount")).unwrap().rows.len(), 2);
 
-    for title in ["Paid", "Paid out", "Invoice", "Due date", "Payment status", "Payment note", "Phone", ""] {
+    let harmless =
+        "Paid,Paid out,Invoice,Due date,Payment status,Payment note,Place of work,Pay period,Bonus,Fee,";
+    for title in harmless.split(',') {
         assert_eq!(amounts(&list(&format!("{title},Amount"), ""), None), ["7", "8"], "{title}");
     }
 }

@@ -99,7 +99,16 @@ pub(super) fn is_amount_title(title: &str) -> bool {
 
 /// Returns true if `title` has a word that describes money, as `Paid` and `Remaining` do.
 pub(super) fn may_describe_money(title: &str) -> bool {
-    [PLAIN_WORDS, CLOSED, "balance fee tax unpaid"].iter().any(|list| has_any_word(title, list))
+    [PLAIN_WORDS, CLOSED, "balance fee tax"].iter().any(|list| has_any_word(title, list))
+}
+
+/// Returns true if `title` names what is still owed, as `Due` and `Net pay` do, but `Due date` does not.
+pub(super) fn describes_debt(title: &str) -> bool {
+    let has_debt_word =
+        has_any_word(title, "due owed owing outstanding unpaid balance remaining payable net");
+    (has_debt_word || title.contains("to pay") || title.contains("to be paid"))
+        && !is_label(title)
+        && !title.contains("due date")
 }
 
 /// Returns true if `title` leaves no doubt that its addresses are those of a token, a payer or a note. A single word such
