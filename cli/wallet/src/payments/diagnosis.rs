@@ -1,6 +1,8 @@
 //! Determines why a payment is stuck, and what the user can do about it. Raising the fee fixes only some
 //! causes.
 
+use std::time::Duration;
+
 use synod_api::codes;
 use synod_api::types::{AccountView, PoolEntry, StatusView};
 use synod_client::node::Node;
@@ -38,12 +40,13 @@ impl DelayDiagnosis {
     /// new blocks arrived while the payment was waiting.
     pub(super) fn query_node(
         node: &Node,
+        status_timeout: Duration,
         transaction: &Unsigned,
         ids: &[TransactionId],
         is_included: bool,
         has_grown: bool,
     ) -> Self {
-        let status = match Self::connected_status(node) {
+        let status = match Self::connected_status(node, status_timeout) {
             Ok(status) => status,
             Err(diagnosis) => return *diagnosis,
         };
@@ -68,16 +71,16 @@ impl DelayDiagnosis {
     }
 
     /// Queries the node for a problem that delays all payments.
-    pub(super) fn query_network_problem(node: &Node) -> Option<Self> {
-        match Self::connected_status(node) {
+    pub(super) fn query_network_problem(node: &Node, status_timeout: Duration) -> Option<Self> {
+        match Self::connected_status(node, status_timeout) {
             Ok(status) => Self::find_network_problem(&status),
             Err(diagnosis) => Some(*diagnosis),
         }
     }
 
     /// Returns the node's status, unless the node does not respond or is cut off from its network.
-    fn connected_status(node: &Node) -> Result<StatusView, Box<Self>> {
-        let Ok(status) = node.status() else {
+    fn connected_status(node: &Node, timeout: Duration) -> Result<StatusView, Box<Self>> {
+        let Ok(status) = node.status_within(timeout) else {
             let reason = format!("the node at {} does not answer", node.url());
             return Err(Box::new(Self::new(codes::NODE_UNREACHABLE, reason, Remedy::StartNode)));
         };

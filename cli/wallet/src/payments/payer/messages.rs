@@ -320,6 +320,7 @@ impl Payer<'_> {
         let has_grown = self.latest.height > self.session.status.head.height;
         let mut found = DelayDiagnosis::query_node(
             &self.peers[self.latest.best_node].node,
+            self.status_timeout(),
             &transaction,
             &ids,
             is_included,

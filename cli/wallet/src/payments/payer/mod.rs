@@ -106,6 +106,8 @@ struct LatestResponses {
     problem: Option<Failure>,
     /// The reason why the last submission failed at every node, if it did. A later query may well succeed.
     submission_problem: Option<Failure>,
+    /// True if no node responded to the last query.
+    has_poll_failed: bool,
     /// The index of the node that reported the greatest chain height.
     best_node: usize,
     height: Height,
@@ -529,7 +531,8 @@ impl<'a> Payer<'a> {
             self.latest.receipts.extend(receipts);
             observations.push(observation);
         }
-        self.handle_errors(errors, observations.is_empty() && is_complete)?;
+        self.latest.has_poll_failed = observations.is_empty() && is_complete;
+        self.handle_errors(errors, self.latest.has_poll_failed)?;
         Ok(Input::Observed { observations, is_complete })
     }
 

@@ -211,8 +211,14 @@ impl Payer<'_> {
         Some(self.pace?.seconds_for(blocks))
     }
 
+    /// Returns the timeout for the status request of a diagnosis. It is short only after a failed poll, so that a slow
+    /// node is not reported as unreachable.
+    pub(super) fn status_timeout(&self) -> Duration {
+        Duration::from_secs(if self.latest.has_poll_failed { 2 } else { 10 })
+    }
+
     fn refresh_pace(&mut self) -> Option<BlockPace> {
-        let status = self.peers[self.latest.best_node].node.status().ok()?;
+        let status = self.peers[self.latest.best_node].node.status_within(self.status_timeout()).ok()?;
         let of_genesis = || Some(BlockPace::of_genesis(self.session.genesis().as_deref().ok()?));
         self.pace = BlockPace::of_status(&status).or_else(of_genesis);
         self.pace
@@ -225,7 +231,8 @@ impl Payer<'_> {
             return false;
         }
         let node = &self.peers[self.latest.best_node].node;
-        let is_network_sound = || DelayDiagnosis::query_network_problem(node).is_none();
+        let is_network_sound =
+            || DelayDiagnosis::query_network_problem(node, self.status_timeout()).is_none();
         let request = self.engine.first_unfinished(self.journal());
         // A request without a payment waits until the account's earlier transactions are in blocks.
         let Some(key) = request.and_then(|request| self.engine.payment(request)) else {
