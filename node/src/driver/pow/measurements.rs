@@ -38,9 +38,10 @@ impl PeerMeasurer {
     /// Reports measurements to the consensus thread until the future is dropped.
     pub(in crate::driver) async fn run(self, mut new_peers: mpsc::Receiver<(PeerName, Peer)>) {
         let mut clock_requests: BTreeMap<Peer, Instant> = BTreeMap::new();
+        let mut checks = synod_network::ticks::interval(CHECK_INTERVAL);
         loop {
             tokio::select! {
-                () = synod_network::ticks::sleep(CHECK_INTERVAL) => {}
+                _ = checks.tick() => {}
                 // The status shows this reading at once. The next check still reads the clock, because this reading
                 // may reach the consensus thread before the connection does.
                 Some((name, peer)) = new_peers.recv() => {
