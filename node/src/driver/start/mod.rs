@@ -60,7 +60,7 @@ use synod_network::Network;
 use synod_pool::Changed;
 use synod_pool::journal::{JournalError, PoolLog};
 use synod_types::genesis::Ordering;
-use synod_types::{Address, Genesis, SecretKey, Transaction};
+use synod_types::{Address, Genesis, Height, SecretKey, Transaction};
 
 pub use self::node::Node;
 pub(crate) use self::opening::network_config;
@@ -98,6 +98,10 @@ use crate::test_network::clock::poll_offset_file;
 use crate::test_network::faults;
 use crate::test_network::permit::Permit;
 use crate::web::WebServer;
+
+/// A starting node leaves the transactions of a reverted block out of the mempool if the chain is this many blocks
+/// higher. They have had their chance, and their senders may have given them up.
+const REVERTED_BLOCK_AGE: u64 = 100;
 
 /// A future that resolves to the running node once startup is complete.
 pub type Starting = std::pin::Pin<Box<dyn Future<Output = Result<Node, NodeError>> + Send>>;
@@ -283,13 +287,14 @@ impl<'a> Startup<'a> {
         let (intake, workers) = Intake::start(parts).map_err(NodeError::System)?;
         let next_nonce = |sender: &Address| head.view.account(sender).nonce;
         let logged = recovered.into_unfinished(next_nonce);
-        let reverted = self.reverted_transactions(stores, next_nonce);
+        let reverted = self.reverted_transactions(stores, head.height(), next_nonce);
         if !reverted.is_empty() || set_aside::is_recent(&config.folder, head.height()) {
             // One of these payments may spend what another of them brings, so the usual check of funds would drop it.
             let verify = |transactions| intake.signatures.verify(transactions).into_iter().flatten();
             let submitted = verify(logged.clone()).collect();
             let submitted = intake.pool.lock().without_replaced(submitted);
-            let returning = verify(reverted).chain(submitted).collect();
+            // The logged ones come first, so that they keep their nonces unless a reverted one offers a higher fee.
+            let returning = submitted.into_iter().chain(verify(reverted)).collect();
             intake.pool.reset(&head.view, head.height(), &[], returning, Changed::Unknown);
             intake.demand.report();
         }
@@ -306,6 +311,7 @@ impl<'a> Startup<'a> {
     fn reverted_transactions(
         &self,
         stores: &Stores,
+        tip: Height,
         next_nonce: impl Fn(&Address) -> u64,
     ) -> Vec<Transaction> {
         if self.genesis.ordering.has_committee() {
@@ -316,6 +322,7 @@ impl<'a> Startup<'a> {
         headers
             .iter()
             .filter_map(|header| stores.blocks.any_block(header.hash()).ok().flatten())
+            .filter(|block| tip.0.saturating_sub(block.height().0) < REVERTED_BLOCK_AGE)
             .flat_map(|block| block.transactions)
             .filter(|transaction| transaction.body().nonce >= next_nonce(&transaction.sender()))
             .collect()
