@@ -203,7 +203,7 @@ pub(crate) fn step_before_rerun(error: &PaymentError) -> Option<String> {
             "`synod chain tx {other}` shows that transaction; if it made this payment, run `synod wallet \
              resolve {id} --paid`; if it was a separate payment, run `synod wallet resolve {id} --not-paid`"
         ),
-        Remedy::Decide { id, ref run, dismissible } => {
+        Remedy::Decide { id, ref run } => {
             let owed =
                 run.as_ref().map_or_else(|| id.to_string(), |run| format!("--run {}", shell_quote(run)));
             let subject = if run.is_some() { "all these rows are" } else { "it is" };
@@ -211,11 +211,8 @@ pub(crate) fn step_before_rerun(error: &PaymentError) -> Option<String> {
                 "if that was the same debt, run `synod wallet resolve {id} --paid`; if {subject} owed in addition, run \
                  `synod wallet resolve {owed} --not-paid`"
             );
-            if let Some(sender) = dismissible {
-                hint += &format!(
-                    "; if no old list will be repeated, end such stops with `synod wallet salvage --from {} --finish`",
-                    format_address(&sender)
-                );
+            if run.is_some() {
+                hint += &format!("; if this same list was paid before, run `synod wallet resolve {owed} --paid`");
             }
             hint
         }

@@ -28,7 +28,7 @@ pub(crate) struct Salvage {
     /// Allow new names even if no node shows some transactions; repeating one of those then pays twice
     #[arg(long)]
     accept_risk: bool,
-    /// Dismiss the transactions so far for good, once no old command will be repeated
+    /// Dismiss the transactions so far for good; repeating an old command then pays twice
     #[arg(long)]
     finish: bool,
 }
@@ -103,6 +103,7 @@ impl fmt::Display for Report {
         }
         if self.is_finished {
             writeln!(formatter, "  new requests are no longer compared with the fetched transactions")?;
+            writeln!(formatter, "  repeating a command that has sent one of them now pays twice")?;
         } else if self.compares {
             writeln!(
                 formatter,

@@ -197,7 +197,10 @@ fn a_transaction_without_a_name_is_dismissed_for_all_references_for_one_run_or_f
     dismiss_and_pay(&reference_command(&fixture, 0, "first"), "--not-paid");
     fixture.json(&reference_command(&fixture, 0, "second"));
     dismiss_and_pay(&fixture.write_list_command("march", &[0]), "--not-paid");
-    dismiss_and_pay(&fixture.write_list_command("april", &[0]), "--finish");
+    let april = fixture.write_list_command("april", &[0]);
+    fixture.expect_error_code(&april, "outcome_ambiguous");
+    fixture.json("wallet salvage --from dev1 --finish");
+    fixture.json(&april);
     fixture.json(&fixture.write_list_command("may", &[0]));
     fixture.json(&fixture.send_command(0));
     assert_eq!(fixture.balances_once_executed(), [7, 0, 0]);

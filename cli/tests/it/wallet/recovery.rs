@@ -127,7 +127,6 @@ fn after_a_salvage_rows_that_equal_scattered_transactions_are_not_resolved_toget
     salvage_plain_payments(&fixture, [1, 2, 0]);
     let april = fixture.write_list_command("april", &[0, 1]);
     let stopped = fixture.expect_error_code(&april, "outcome_ambiguous");
-    assert!(!stopped["hint"].to_string().contains("--run april --paid"), "{stopped}");
     fixture.expect_error_code("wallet resolve --run april --paid", "mixed_rows");
     fixture.expect_error_code(&fixture.send_command(1).replace("1wei", "all"), "outcome_ambiguous");
 
@@ -206,7 +205,10 @@ fn after_a_salvage_one_decision_unblocks_all_rows_of_a_new_list() {
     fixture.json(&march);
     assert_eq!(fixture.balances_once_executed(), [2, 1, 2]);
 
-    fixture.run_hinted_command(&stopped, "--finish");
+    // The stopped list may be the old one, which would then pay again.
+    let hint = stopped["hint"].as_str().unwrap();
+    assert!(!hint.contains("--finish") && hint.contains("--run march --paid"), "{hint}");
+    fixture.json("wallet salvage --from dev1 --finish");
     let april = fixture.write_list_command("april", &[1]) + " --dry-run";
     assert_eq!(fixture.json(&april)["rows"][0]["result"], "unpaid");
     fixture.json("wallet salvage --from dev1");

@@ -43,9 +43,8 @@ pub enum Remedy {
     /// Tell the wallet whether `other`, an identical transaction that was signed elsewhere with the same
     /// nonce, counts as the payment `id`.
     Resolve { id: TransactionId, other: TransactionId },
-    /// Tell the wallet whether an equal transaction has made the payment `id`, or all undecided rows of `run`. A salvage of
-    /// the `dismissible` account ends such stops for all runs.
-    Decide { id: TransactionId, run: Option<String>, dismissible: Option<Address> },
+    /// Tell the wallet whether an equal transaction has made the payment `id`, or all undecided rows of `run`.
+    Decide { id: TransactionId, run: Option<String> },
     /// Finish or cancel the equal payment `id`, or its whole `run`. If the command `may_repeat` it, it can also ask for a
     /// separate payment.
     FinishEqual { id: TransactionId, run: Option<String>, is_made: bool, may_repeat: bool },

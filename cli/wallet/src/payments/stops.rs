@@ -4,7 +4,6 @@
 use serde_json::{Value, json};
 use synod_api::codes;
 use synod_client::failure::{Exit, Failure};
-use synod_types::Address;
 
 use super::engine::{Engine, RequestKind};
 use super::equality::EqualPayments;
@@ -21,7 +20,6 @@ const MOST_NAMED_ROWS: usize = 10;
 pub(super) struct Stopped<'a> {
     pub(super) engine: &'a Engine,
     pub(super) journal: &'a Journal,
-    pub(super) sender: Address,
 }
 
 impl Stopped<'_> {
@@ -121,11 +119,7 @@ impl Stopped<'_> {
         let details =
             json!({"id": id, "other": newest.id, "height": newest.height, "equal": equal, "ambiguous": rows});
         let failure = Failure::new(Exit::Indeterminate, codes::OUTCOME_AMBIGUOUS, message);
-        let remedy = Remedy::Decide {
-            id,
-            run: (rows.len() > 1).then(|| self.run()),
-            dismissible: (record.is_row() && self.journal.record(other).is_salvaged).then_some(self.sender),
-        };
+        let remedy = Remedy::Decide { id, run: (rows.len() > 1).then(|| self.run()) };
         PaymentError::new(failure.details(self.details(details)), remedy)
     }
 

@@ -141,7 +141,7 @@ impl Payer<'_> {
         let refusal = |position: usize| {
             self.latest.refusals[position].as_ref().expect("a node rejected the transaction")
         };
-        let stopped = Stopped { engine: &self.engine, journal: self.journal(), sender: self.sender };
+        let stopped = Stopped { engine: &self.engine, journal: self.journal() };
         let nothing_sent = |mut error: PaymentError| {
             if !self.engine.has_observed() {
                 error.failure = error.failure.with_location("nothing was sent");
