@@ -25,6 +25,8 @@ const LABEL_ENDINGS: &str = "id no nr number reference ref decimals";
 /// The titles with the word "amount" whose column is not the one to pay if it holds no numbers.
 pub(super) const AMOUNT_DETAILS: &[&str] =
     &["amount paid", "paid amount", "amount in words", "amount currency", "amount unit"];
+/// The words that mark a column as the amount that is still owed.
+const DEBTS: &str = "due owed owing outstanding unpaid balance remaining payable net open left rest payout";
 /// The words with which a status says that a row is no longer owed.
 const CLOSED: &str =
     "paid cancelled canceled void voided done sent settled complete completed closed rejected refunded";
@@ -104,11 +106,11 @@ pub(super) fn may_describe_money(title: &str) -> bool {
 
 /// Returns true if `title` names what is still owed, as `Due` and `Net pay` do, but `Due date` does not.
 pub(super) fn describes_debt(title: &str) -> bool {
-    let has_debt_word =
-        has_any_word(title, "due owed owing outstanding unpaid balance remaining payable net");
-    (has_debt_word || title.contains("to pay") || title.contains("to be paid"))
-        && !is_label(title)
-        && !title.contains("due date")
+    let has_debt_word = has_any_word(title, DEBTS);
+    let has_debt_phrase =
+        ["to pay", "to be paid", "to send", "to transfer"].iter().any(|phrase| title.contains(phrase));
+    let is_date = title.contains("due date") || ["date due", "due by", "due on"].contains(&title);
+    (has_debt_word || has_debt_phrase) && !is_date && !is_label(title) && !has_any_word(title, NOTES)
 }
 
 /// Returns true if `title` leaves no doubt that its addresses are those of a token, a payer or a note. A single word such
