@@ -207,14 +207,12 @@ pub(crate) fn step_before_rerun(error: &PaymentError) -> Option<String> {
             let owed =
                 run.as_ref().map_or_else(|| id.to_string(), |run| format!("--run {}", shell_quote(run)));
             let subject = if run.is_some() { "all these rows are" } else { "it is" };
-            let mut hint = format!(
+            // The hint offers neither `resolve --run … --paid` nor `salvage --finish`. The first would close a new month's
+            // rows with the last month's payments, and the second would let an old list pay again.
+            format!(
                 "if that was the same debt, run `synod wallet resolve {id} --paid`; if {subject} owed in addition, run \
                  `synod wallet resolve {owed} --not-paid`"
-            );
-            if run.is_some() {
-                hint += &format!("; if this same list was paid before, run `synod wallet resolve {owed} --paid`");
-            }
-            hint
+            )
         }
         Remedy::FinishEqual { id, ref run, is_made, may_repeat } => {
             let subject =

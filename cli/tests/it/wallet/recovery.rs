@@ -122,6 +122,14 @@ fn without_the_rule_new_references_and_runs_are_blocked_if_a_salvage_cannot_find
 }
 
 #[test]
+fn a_half_paid_run_is_not_resolved_with_the_last_rows_of_the_month_before() {
+    let fixture = WalletFixture::open(false);
+    salvage_plain_payments(&fixture, [0, 1, 2, 0]);
+    fixture.expect_error_code(&fixture.write_list_command("april", &[0, 1, 2]), "outcome_ambiguous");
+    fixture.expect_error_code("wallet resolve --run april --paid", "mixed_rows");
+}
+
+#[test]
 fn after_a_salvage_rows_that_equal_scattered_transactions_are_not_resolved_together() {
     let fixture = WalletFixture::open(false);
     salvage_plain_payments(&fixture, [1, 2, 0]);
@@ -205,9 +213,9 @@ fn after_a_salvage_one_decision_unblocks_all_rows_of_a_new_list() {
     fixture.json(&march);
     assert_eq!(fixture.balances_once_executed(), [2, 1, 2]);
 
-    // The stopped list may be the old one, which would then pay again.
+    // The first would let an old list pay again, and the second would leave a new one unpaid.
     let hint = stopped["hint"].as_str().unwrap();
-    assert!(!hint.contains("--finish") && hint.contains("--run march --paid"), "{hint}");
+    assert!(!hint.contains("--finish") && !hint.contains("--run march --paid"), "{hint}");
     fixture.json("wallet salvage --from dev1 --finish");
     let april = fixture.write_list_command("april", &[1]) + " --dry-run";
     assert_eq!(fixture.json(&april)["rows"][0]["result"], "unpaid");

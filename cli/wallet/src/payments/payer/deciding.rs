@@ -77,13 +77,20 @@ impl Payer<'_> {
             return Ok(verdicts);
         }
 
+        let undecided = verdicts.iter().filter(|verdict| !verdict.equal.is_empty());
+        let first_row = undecided.min_by_key(|verdict| verdict.payment.row);
+        let equal_to_first_row = first_row.map_or_default(|verdict| verdict.equal.clone());
         let mut nonces = BTreeSet::new();
         for verdict in &mut verdicts {
             verdict.choose(|equal| nonces.insert(equal.key.nonce));
         }
-        // If the run was paid only in part, its other rows equal the transactions of an earlier month.
+        // If the run was paid only in part, its other rows equal the transactions of an earlier month. Those either
+        // leave a gap in the nonces, or directly precede the transaction of the first row.
         let span = nonces.last().zip(nonces.first()).map_or(0, |(last, first)| last - first + 1);
-        if span != nonces.len() as u64 {
+        let begins_with_first_row = nonces
+            .first()
+            .is_none_or(|first| equal_to_first_row.iter().any(|equal| equal.key.nonce == *first));
+        if span != nonces.len() as u64 || !begins_with_first_row {
             let message = "the rows must be decided one by one, because their equal transactions may come from different runs";
             return Err(Failure::failed(codes::MIXED_ROWS, message).into());
         }
