@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, Error as _};
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use crate::types::ApiError;
@@ -41,14 +42,16 @@ pub fn encode_request(id: u64, method: &str, params: Value) -> Vec<u8> {
 /// Fails if the body is not a valid response of the expected type.
 pub fn decode_response<T: DeserializeOwned>(body: &[u8]) -> serde_json::Result<Result<T, ApiError>> {
     match parse_envelope(body)? {
-        Ok(result) => serde_json::from_value(result).map(Ok),
+        Ok(result) => serde_json::from_str(result).map(Ok),
         Err(refusal) => Ok(Err(refusal)),
     }
 }
 
-fn parse_envelope(body: &[u8]) -> serde_json::Result<Result<Value, ApiError>> {
-    let answer: Answer<Value> = serde_json::from_slice(body)?;
-    Ok(answer.error.map_or(Ok(answer.result.unwrap_or(Value::Null)), |error| Err(error.into())))
+/// Returns the JSON text of a response's result, or its error.
+fn parse_envelope(body: &[u8]) -> serde_json::Result<Result<&str, ApiError>> {
+    let answer: Answer<&RawValue> = serde_json::from_slice(body)?;
+    let result = answer.result.map_or("null", RawValue::get);
+    Ok(answer.error.map_or(Ok(result), |error| Err(error.into())))
 }
 
 /// Encodes a batch request that calls `method` once for each item of `params`.
