@@ -143,7 +143,8 @@ def check_alerts() -> None:
     synod("testnet fault disk 2")
     until("a full disk", firing, alerts(DiskFull="2"))
     # The node goes on until one of its files must grow, as for a payment that is submitted to it.
-    synod(f"wallet send --from dev2 --to dev1 1 --yes --timeout 2 --rpc {NODES[2]['rpc']}", exit_code=5)
+    node = f"--rpc {NODES[2]['rpc']} --rpc-token-file synod.token"
+    synod(f"wallet send --from dev2 --to dev1 1 --yes --timeout 2 {node}", exit_code=5)
     until("a node that waits for room", firing, alerts(DiskFull="2", MemberMissing="2"))
     assert sorted(values("synod_ready")) == [0, 1, 1, 1], "the node waits for room, and is still scraped"
     synod("testnet fault heal")
