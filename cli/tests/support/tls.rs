@@ -38,10 +38,12 @@ fn pass_on(client: impl Read + Write, node: &str) -> io::Result<()> {
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") && client.read_line(&mut head)? > 0 {}
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
-    let mut body = vec![0; length.ok_or(io::ErrorKind::InvalidData)?];
+    let mut body = vec![0; length.unwrap_or(0)];
     client.read_exact(&mut body)?;
     let mut node = TcpStream::connect(node)?;
-    let head = head.replacen("\r\n", "\r\nconnection: close\r\n", 1);
+    if !head.contains("Upgrade: websocket") {
+        head = head.replacen("\r\n", "\r\nconnection: close\r\n", 1);
+    }
     node.write_all(&[head.as_bytes(), &body].concat())?;
     io::copy(&mut node, client.get_mut())?;
     client.get_mut().flush()

@@ -4,7 +4,7 @@ use std::assert_matches;
 use std::os::unix::fs::PermissionsExt;
 
 use serde_json::{Value, json};
-use synod_api::client::{HttpError, Url, WebSocket, http};
+use synod_api::client::{HttpError, Roots, TlsError, Url, WebSocket, http};
 use synod_node::rpc::tokens::TokensFile;
 
 use crate::support::browser::Browser;
@@ -314,6 +314,20 @@ fn the_cli_pays_over_tls_and_never_prints_the_access_token() {
         status(std::fs::read_to_string(node.file("tokens.txt")).unwrap()).error_code(2),
         "bad_token_file"
     );
+}
+
+#[test]
+fn a_websocket_opens_over_tls_only_if_the_certificate_is_trusted() {
+    let node = TokenProtectedNode::new();
+    let port = tls::proxy(node.rpc.clone());
+    let url = Url::parse(&format!("https://al:{}@localhost:{port}", node.token)).unwrap();
+    assert_matches!(
+        WebSocket::open(&url, request_timeout()),
+        Err(HttpError::Tls(TlsError::UnknownAuthority))
+    );
+
+    let roots = Roots::from_pem(&std::fs::read_to_string(tls::CERTIFICATE).unwrap()).unwrap();
+    assert_matches!(WebSocket::open(&url.with_roots(roots), request_timeout()), Ok(_));
 }
 
 #[test]

@@ -3,14 +3,15 @@
 
 use std::sync::{Arc, LazyLock};
 
-use rustls::pki_types::CertificateDer;
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
-use rustls::{CertificateError, RootCertStore};
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::{CertificateError, ClientConfig, ClientConnection, RootCertStore};
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 /// The root certificate authorities that a client trusts.
 #[derive(Debug, Clone)]
-pub struct Roots(RootCerts);
+pub struct Roots(Arc<Vec<Certificate<'static>>>);
 
 /// The reason why a TLS handshake failed. No request was sent.
 #[derive(Debug, thiserror::Error)]
@@ -66,21 +67,34 @@ impl Roots {
     }
 
     fn of(certificates: &[CertificateDer<'_>]) -> Self {
-        Self(certificates.iter().map(|certificate| Certificate::from_der(certificate).to_owned()).into())
+        let owned = certificates.iter().map(|certificate| Certificate::from_der(certificate).to_owned());
+        Self(Arc::new(owned.collect()))
     }
 
-    /// Returns the settings of a client that trusts these authorities.
+    /// Returns the settings of an HTTP client that trusts these authorities.
     pub(super) fn config(&self) -> TlsConfig {
-        #[expect(
-            deprecated,
-            reason = "the post-quantum provider would add a second, large C library to every build"
-        )]
-        let provider = rustls::crypto::ring::default_provider();
         TlsConfig::builder()
-            .root_certs(self.0.clone())
-            .unversioned_rustls_crypto_provider(Arc::new(provider))
+            .root_certs(RootCerts::Specific(Arc::clone(&self.0)))
+            .unversioned_rustls_crypto_provider(crypto_provider())
             .build()
     }
+
+    /// Creates the TLS session of a WebSocket to `host`, without starting the handshake.
+    pub(super) fn session(&self, host: &str) -> Result<ClientConnection, TlsError> {
+        let name = ServerName::try_from(host.to_owned()).map_err(|_| rustls::Error::UnsupportedNameType)?;
+        let mut store = RootCertStore::empty();
+        store.add_parsable_certificates(self.0.iter().map(|certificate| certificate.der().into()));
+        let config = ClientConfig::builder_with_provider(crypto_provider())
+            .with_safe_default_protocol_versions()?
+            .with_root_certificates(store)
+            .with_no_client_auth();
+        Ok(ClientConnection::new(Arc::new(config), name)?)
+    }
+}
+
+#[expect(deprecated, reason = "the post-quantum provider would add a second, large C library to every build")]
+fn crypto_provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
 }
 
 impl From<rustls::Error> for TlsError {

@@ -222,7 +222,7 @@ impl Url {
     }
 
     /// Returns the host, without the port and without IPv6 brackets.
-    fn host(&self) -> &str {
+    pub(super) fn host(&self) -> &str {
         self.authority.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']'])
     }
 

@@ -1,11 +1,13 @@
-//! A blocking WebSocket client, with which the benchmarks and the tests subscribe to local nodes. It has no TLS.
+//! A blocking WebSocket client, with which the benchmarks and the tests subscribe to nodes.
 
 use std::io::{self, ErrorKind};
 use std::net::TcpStream;
 
 use http::{HeaderName, StatusCode};
+use rustls::StreamOwned;
 use tungstenite::client::IntoClientRequest;
 use tungstenite::protocol::WebSocketConfig;
+use tungstenite::stream::MaybeTlsStream;
 use tungstenite::{ClientHandshake, Error, HandshakeError, Message};
 
 use super::timeout::SLICE;
@@ -18,7 +20,7 @@ const BUFFER_BYTES: usize = 16 * 1024;
 
 /// A WebSocket to a node.
 #[derive(Debug)]
-pub struct WebSocket(tungstenite::WebSocket<TcpStream>);
+pub struct WebSocket(tungstenite::WebSocket<MaybeTlsStream<TcpStream>>);
 
 impl WebSocket {
     /// Opens a WebSocket connection to `url`.
@@ -53,6 +55,10 @@ impl WebSocket {
             .max_message_size(Some(MESSAGE_LIMIT))
             .max_frame_size(Some(MESSAGE_LIMIT));
         let socket = connect(url).map_err(HttpError::Connect)?;
+        let socket = match url.roots() {
+            Some(roots) => MaybeTlsStream::Rustls(StreamOwned::new(roots.session(url.host())?, socket)),
+            None => MaybeTlsStream::Plain(socket),
+        };
         let mut handshake =
             Some(ClientHandshake::start(socket, request, Some(config)).map_err(convert_error)?);
         let opened = time_limit.retry_until_deadline(|| {
@@ -65,7 +71,12 @@ impl WebSocket {
                 }
             }
         })?;
-        opened.map_err(convert_error)
+        opened.map_err(|error| match error {
+            Error::Io(error) => error
+                .downcast::<rustls::Error>()
+                .map_or_else(HttpError::Broken, |error| HttpError::Tls(error.into())),
+            error => convert_error(error),
+        })
     }
 
     /// Sends a text message.
@@ -96,9 +107,6 @@ impl WebSocket {
 }
 
 fn connect(url: &Url) -> io::Result<TcpStream> {
-    if url.is_secure() {
-        return Err(io::Error::new(ErrorKind::Unsupported, "subscriptions need an http:// URL"));
-    }
     let socket = url.connect()?;
     socket.set_nodelay(true)?;
     socket.set_read_timeout(Some(SLICE))?;
