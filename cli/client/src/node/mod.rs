@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 use alloy_primitives::FixedBytes;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use synod_api::client::{self, HttpError, Pool, RequestTimeout, Url, http};
+use synod_api::client::{self, HttpError, Pool, RequestTimeout, Url};
 use synod_api::codes;
 use synod_api::types::{
     AccountView, ApiError, BlockReference, BlockView, CallRequest, CallView, CertificateView, CodeView,
@@ -366,10 +366,10 @@ impl Node {
         // A server may close an idle connection just as it is used. A read is then repeated, but a write cannot be: the
         // node could reject the repetition of a transaction that it has taken, or mine twice.
         let response = if WRITES.contains(&method) {
-            http::post(url, request, time_limit)
+            self.pool.post_over_new_socket(url, request, time_limit)
         } else {
             match self.pool.post(url, request, time_limit) {
-                Err(HttpError::Broken(_)) => http::post(url, request, time_limit),
+                Err(HttpError::Broken(_)) => self.pool.post_over_new_socket(url, request, time_limit),
                 response => response,
             }
         };

@@ -52,13 +52,33 @@ pub struct Pool(Arc<Mutex<Vec<Connection>>>);
 impl Pool {
     /// Posts a JSON body over an idle or a new connection, and returns the response body.
     pub fn post(&self, url: &Url, body: &[u8], time_limit: RequestTimeout<'_>) -> Result<Vec<u8>, HttpError> {
+        self.exchange(url, post_request(url, body), body, time_limit)
+    }
+
+    /// Like [`Self::post`], but never uses an idle socket, which the server may be closing at this moment.
+    pub fn post_over_new_socket(
+        &self,
+        url: &Url,
+        body: &[u8],
+        time_limit: RequestTimeout<'_>,
+    ) -> Result<Vec<u8>, HttpError> {
+        self.exchange(url, post_request(url, body).extension(NeedsNewSocket), body, time_limit)
+    }
+
+    fn exchange(
+        &self,
+        url: &Url,
+        request: Builder,
+        body: &[u8],
+        time_limit: RequestTimeout<'_>,
+    ) -> Result<Vec<u8>, HttpError> {
         let idle = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let fits = |connection: &mut Connection| {
             connection.url == *url && connection.url.credentials() == url.credentials()
         };
         let kept = idle().extract_if(.., fits).next();
         let mut connection = kept.map_or_else(|| Connection::open(url), Ok)?;
-        let response = connection.post(body, time_limit)?;
+        let response = body_or_error(connection.exchange(request, body, time_limit)?)?;
 
         let mut idle = idle();
         if idle.len() < POOL_LIMIT {
@@ -179,11 +199,18 @@ impl Drop for Worker {
 
 fn run(agent: &Agent, request: Request<WatchedBody>) -> Result<Response<Vec<u8>>, ureq::Error> {
     let is_get = request.method() == Method::GET;
-    let request =
+    let mut request =
         request.map(|body| if is_get { SendBody::none() } else { SendBody::from_owned_reader(body) });
+    if request.extensions().get::<NeedsNewSocket>().is_some() {
+        request = agent.configure_request(request).max_idle_age(Duration::ZERO).build();
+    }
     let (head, body) = agent.run(request)?.into_parts();
     Ok(Response::from_parts(head, body.into_with_config().limit(RESPONSE_LIMIT).read_to_vec()?))
 }
+
+/// Marks a request that must not use an idle socket.
+#[derive(Debug, Clone)]
+struct NeedsNewSocket;
 
 /// A request's body. ureq's errors do not say whether they came before the connection, but a body that ureq has not read
 /// has not been sent.
