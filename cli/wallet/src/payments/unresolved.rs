@@ -1,5 +1,7 @@
 //! Lists the payments that need attention.
 
+use std::cell::LazyCell;
+
 use serde::Serialize;
 use synod_api::codes;
 use synod_client::failure::Failure;
@@ -87,7 +89,7 @@ pub enum PaymentState {
 impl Journal {
     /// Returns the payments that need attention, in nonce order.
     pub(super) fn unresolved_payments(&self) -> Vec<UnresolvedPayment> {
-        let successes = EqualPayments::successes(self);
+        let successes = LazyCell::new(|| EqualPayments::successes(self));
         let mut payments = Vec::new();
         for listed in self.needing_attention() {
             let mut payment = describe(self, listed);

@@ -13,7 +13,7 @@ use super::{Store, journal_paths, journal_paths_on};
 use crate::home::create_private_directory;
 use crate::home::locks::NonceLock;
 use crate::home::network::Network;
-use crate::payments::journal::Journal;
+use crate::payments::journal::{Journal, JournalRecord};
 use crate::payments::record::{PaymentRef, Slot};
 
 impl Store {
@@ -26,7 +26,7 @@ impl Store {
         _lock: &NonceLock,
     ) -> Outcome<Option<PathBuf>> {
         let (path, _) = journal_paths(wallet, network, sender);
-        match Self::read_file(&path, None, false).and_then(|mut store| store.discard_index()) {
+        match Self::read_file(&path, None, false).and_then(Self::check_every_line) {
             Ok(()) if path.exists() => return Ok(None),
             Err(failure) if failure.code() != codes::JOURNAL_DAMAGED => return Err(failure),
             _ => {}
@@ -38,6 +38,13 @@ impl Store {
         create_private_directory(path.parent().expect("the journal is in a directory"))?;
         log::replace(&path, &journal)?;
         Ok(original)
+    }
+
+    /// Reads the file from its beginning, including the lines that the index lets other commands skip.
+    fn check_every_line(mut self) -> Outcome<()> {
+        let Some(log) = &mut self.log else { return Ok(()) };
+        log.position = 0;
+        log.read_new(|_, _: JournalRecord<'_>| ())
     }
 
     /// Loads an account's whole journal of another network, or its intact records if it is damaged.
