@@ -125,7 +125,20 @@ fn without_the_rule_new_references_and_runs_are_blocked_if_a_salvage_cannot_find
 fn a_half_paid_run_is_not_resolved_with_the_last_rows_of_the_month_before() {
     let fixture = WalletFixture::open(false);
     salvage_plain_payments(&fixture, [0, 1, 2, 0]);
-    fixture.expect_error_code(&fixture.write_list_command("april", &[0, 1, 2]), "outcome_ambiguous");
+    let april = fixture.write_list_command("april", &[0, 1, 2]);
+    let stopped = fixture.expect_error_code(&april, "outcome_ambiguous");
+    fixture.expect_error_code("wallet resolve --run april --paid", "mixed_rows");
+
+    fixture.json(&format!("wallet resolve {} --paid", stopped["details"]["id"].as_str().unwrap()));
+    fixture.expect_error_code("wallet resolve --run april --paid", "mixed_rows");
+}
+
+#[test]
+fn a_half_paid_run_whose_first_rows_are_equal_is_not_resolved_with_the_month_before() {
+    let fixture = WalletFixture::open(false);
+    salvage_plain_payments(&fixture, [0, 0, 1, 0]);
+    let april = fixture.write_list_command("april", &[0, 0, 1]);
+    fixture.expect_error_code(&april, "outcome_ambiguous");
     fixture.expect_error_code("wallet resolve --run april --paid", "mixed_rows");
 }
 

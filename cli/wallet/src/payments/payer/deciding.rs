@@ -61,6 +61,7 @@ impl Payer<'_> {
         decision: Decision,
     ) -> Result<Vec<Verdict>, PaymentError> {
         self.synchronise()?;
+        let whole_run = self.store.payments_of_run(run)?;
         let mut rows = self.store.unfinished_rows(run)?;
         let journal = self.journal();
         // If an edited group has stopped, its earlier version must not take the equal transactions.
@@ -77,20 +78,15 @@ impl Payer<'_> {
             return Ok(verdicts);
         }
 
-        let undecided = verdicts.iter().filter(|verdict| !verdict.equal.is_empty());
-        let first_row = undecided.min_by_key(|verdict| verdict.payment.row);
-        let equal_to_first_row = first_row.map_or_default(|verdict| verdict.equal.clone());
+        verdicts.sort_by_key(|verdict| verdict.payment.row);
         let mut nonces = BTreeSet::new();
-        for verdict in &mut verdicts {
+        for verdict in verdicts.iter_mut().rev() {
             verdict.choose(|equal| nonces.insert(equal.key.nonce));
         }
         // If the run was paid only in part, its other rows equal the transactions of an earlier month. Those either
-        // leave a gap in the nonces, or directly precede the transaction of the first row.
+        // leave a gap in the nonces, or are older than the transaction of a row above them.
         let span = nonces.last().zip(nonces.first()).map_or(0, |(last, first)| last - first + 1);
-        let begins_with_first_row = nonces
-            .first()
-            .is_none_or(|first| equal_to_first_row.iter().any(|equal| equal.key.nonce == *first));
-        if span != nonces.len() as u64 || !begins_with_first_row {
+        if span != nonces.len() as u64 || !follows_row_order(journal, &whole_run, &verdicts) {
             let message = "the rows must be decided one by one, because their equal transactions may come from different runs";
             return Err(Failure::failed(codes::MIXED_ROWS, message).into());
         }
@@ -203,6 +199,27 @@ impl Verdict {
             }
         }
     }
+}
+
+/// Returns true if each transaction that a verdict has chosen is newer than those of all rows above it, including the
+/// rows of `run` that are already paid.
+fn follows_row_order(journal: &Journal, run: &[PaymentRef], verdicts: &[Verdict]) -> bool {
+    let chosen = verdicts
+        .iter()
+        .filter_map(|verdict| Some((verdict.payment.row, verdict.equal.first()?.key.nonce, true)));
+    let paid = run.iter().filter_map(|row| row.key()).filter(|key| journal.status(*key).is_made());
+    let paid = paid.filter_map(|key| Some((journal.payment(key).origin.as_ref()?.row, key.nonce, false)));
+    let mut rows: Vec<_> = chosen.chain(paid).collect();
+    rows.sort_unstable();
+
+    let mut newest = 0;
+    for (_, nonce, is_chosen) in rows {
+        if is_chosen && nonce < newest {
+            return false;
+        }
+        newest = newest.max(nonce);
+    }
+    true
 }
 
 /// Finds the payment that the equal transaction `id` has made ambiguous, or else the payment with that id.
