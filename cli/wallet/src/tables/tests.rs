@@ -408,6 +408,8 @@ fn a_blank_column_of_money_is_a_rival_of_the_amounts() {
         "Balance to date,Amount",
         "Still open,Amount",
         "To transfer,Amount",
+        "Due (see note),Amount",
+        "Amount due (with notes),Amount",
     ] {
         for blank in ["", "-", "nil", "#N/A"] {
             assert_rejected(&list(titles, blank), "several columns may hold amounts");
@@ -415,7 +417,8 @@ fn a_blank_column_of_money_is_a_rival_of_the_amounts() {
     }
     assert_eq!(table(&list("Due,Amount", ""), None, Some("Amount")).unwrap().rows.len(), 2);
 
-    let harmless = "Paid,Paid out,Invoice,Due date,Due by,Balance note,Payment status,Payment note,Place of work,Pay period,Bonus,Fee,";
+    let harmless = "Paid,Paid out,Invoice,Due date,Due by,Balance note,Payment status,Payment note,Place of work,\
+        Pay period,Payout date,Payout method,Rest days,Leave balance,Bonus,Fee,";
     for title in harmless.split(',') {
         assert_eq!(amounts(&list(&format!("{title},Amount"), ""), None), ["7", "8"], "{title}");
     }

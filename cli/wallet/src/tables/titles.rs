@@ -109,8 +109,11 @@ pub(super) fn describes_debt(title: &str) -> bool {
     let has_debt_word = has_any_word(title, DEBTS);
     let has_debt_phrase =
         ["to pay", "to be paid", "to send", "to transfer"].iter().any(|phrase| title.contains(phrase));
-    let is_date = title.contains("due date") || ["date due", "due by", "due on"].contains(&title);
-    (has_debt_word || has_debt_phrase) && !is_date && !is_label(title) && !has_any_word(title, NOTES)
+    let is_date =
+        has_any_word(title, "date") && !title.contains("to date") || ["due by", "due on"].contains(&title);
+    let is_note = has_any_word(title, NOTES) && !has_any_word(title, "see");
+    let is_detail = is_date || is_note || has_any_word(title, "days leave method address");
+    (has_debt_word || has_debt_phrase) && !is_label(title) && (is_amount_title(title) || !is_detail)
 }
 
 /// Returns true if `title` leaves no doubt that its addresses are those of a token, a payer or a note. A single word such
