@@ -42,6 +42,12 @@ impl WebSocket {
         time_limit: RequestTimeout<'_>,
     ) -> Result<Self, HttpError> {
         url.require_safe_for_credentials()?;
+        // Connecting directly would reveal traffic that the user wants to route.
+        if url.proxy()?.is_some() {
+            return Err(HttpError::invalid_request(
+                "subscriptions cannot use a proxy; add this host to NO_PROXY",
+            ));
+        }
         // The socket is connected separately, so only the path of this URL matters.
         let mut request = format!("ws://localhost{}", url.path())
             .into_client_request()
