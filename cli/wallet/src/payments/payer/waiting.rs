@@ -32,6 +32,10 @@ const NOTED_FETCH_COUNT: u64 = 1_000;
 const NOTE_INTERVAL: Duration = Duration::from_mins(1);
 /// A gap is explained again when it is this many times longer than the last explained gap.
 const EXPLAINED_GAP_FACTOR: u32 = 4;
+/// The timeout for the status request of a diagnosis.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
+/// The timeout for that request after a failed poll, when the node probably hangs.
+const STATUS_TIMEOUT_AFTER_FAILURE: Duration = Duration::from_secs(2);
 
 /// The highest values that the engine's progress counters have reached. The last counter is the chain's height.
 #[derive(Default)]
@@ -214,7 +218,7 @@ impl Payer<'_> {
     /// Returns the timeout for the status request of a diagnosis. It is short only after a failed poll, so that a slow
     /// node is not reported as unreachable.
     pub(super) fn status_timeout(&self) -> Duration {
-        Duration::from_secs(if self.latest.has_poll_failed { 2 } else { 10 })
+        if self.latest.has_poll_failed { STATUS_TIMEOUT_AFTER_FAILURE } else { STATUS_TIMEOUT }
     }
 
     fn refresh_pace(&mut self) -> Option<BlockPace> {
