@@ -257,6 +257,24 @@ fn fpx_12_the_leader_proposes_a_no_op_if_the_only_holder_of_a_payload_crashed() 
     assert_eq!(stage.appended.len(), 1);
 }
 
+#[test]
+fn a_new_leader_waits_for_the_payload_of_an_old_slot_before_it_starts_another_ballot() {
+    let mut stage = Stage::new(0);
+    let old = fast(ballot(1, 1), 1, &body("missing"));
+    stage.receive(1, Message::Heartbeat { ballot: ballot(1, 1) });
+    stage.receive(1, Message::Voted(old));
+    let ours = stage.elect_as_leader(&[(1, vec![old]), (2, Vec::new())]);
+    let is_later_prepare =
+        |message: &Message| matches!(message, Message::Prepare { ballot, .. } if *ballot > ours);
+    assert!(!stage.has_sent(is_later_prepare));
+
+    for _ in 0..600 {
+        stage.advance_ms(100);
+        [1, 2].into_iter().for_each(|member| stage.receive(member, Message::Following { ballot: ours }));
+    }
+    assert!(stage.has_sent(is_later_prepare));
+}
+
 /// A leader whose fast quorum misses one vote decides with a classic one.
 #[test]
 fn the_leader_falls_back_to_a_classic_round_if_no_fast_quorum_votes() {
