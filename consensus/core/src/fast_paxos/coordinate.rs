@@ -31,6 +31,9 @@ impl BallotProtocol for FastPaxos {
         for slot in (final_through.0 + 1..=last.0).map(Slot) {
             let votes = reported.remove(&slot).unwrap_or_default();
             let digest = pick_safe_value(&votes).flatten();
+            // The payload of an old slot would otherwise be overdue at once, and this leader would start one ballot
+            // after another until the payload arrives.
+            self.slot(slot, cx).since = Some(cx.now());
             self.propose_classic(Vote { round: Round::classic(ballot), slot, digest }, None, cx);
         }
         // A reported slot may already have a chosen value. If the fast round covered it, members could vote

@@ -85,7 +85,7 @@ struct SlotState {
     voted: Option<Vote>,
     /// Each member's vote in its highest round.
     votes: BTreeMap<MemberIndex, Vote>,
-    /// When this member first learned of the slot.
+    /// When this member first learned of the slot, or last recovered it as a new leader.
     since: Option<Time>,
 }
 
