@@ -40,6 +40,19 @@ fn a_list_pays_its_other_rows_until_the_cancelled_row_is_reopened() {
 }
 
 #[test]
+fn a_payment_by_hand_goes_to_the_owed_one_of_two_equal_rows() {
+    let fixture = WalletFixture::open(false);
+    let march = fixture.write_list_command("march", &[0, 0]);
+    fixture.run_rejected(&march, 0);
+    cancel_row_of(&fixture, 0);
+    fixture.json(&(fixture.send_command(0) + " --again"));
+
+    fixture.json("wallet resolve --run march --paid");
+    assert_eq!(results_with_cancelled_rows(&fixture, &march)[0], "cancelled");
+    assert_eq!(fixture.balances_once_executed(), [1, 0, 0]);
+}
+
+#[test]
 fn a_cancelled_reference_needs_reopen_even_with_again() {
     let fixture = WalletFixture::open(false);
     let rent = fixture.send_command(0) + " --reference rent";

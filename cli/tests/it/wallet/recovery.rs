@@ -143,6 +143,17 @@ fn a_half_paid_run_whose_first_rows_are_equal_is_not_resolved_with_the_month_bef
 }
 
 #[test]
+fn the_first_rows_of_a_run_are_resolved_together_although_a_later_row_equals_one_of_them() {
+    let fixture = WalletFixture::open(false);
+    salvage_plain_payments(&fixture, [0, 1]);
+    let april = fixture.write_list_command("april", &[0, 1, 0]);
+    fixture.expect_error_code(&april, "outcome_ambiguous");
+    fixture.json("wallet resolve --run april --paid");
+    fixture.json(&april);
+    assert_eq!(fixture.balances_once_executed(), [2, 1, 0]);
+}
+
+#[test]
 fn after_a_salvage_rows_that_equal_scattered_transactions_are_not_resolved_together() {
     let fixture = WalletFixture::open(false);
     salvage_plain_payments(&fixture, [1, 2, 0]);

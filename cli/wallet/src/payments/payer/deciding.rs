@@ -78,13 +78,14 @@ impl Payer<'_> {
             return Ok(verdicts);
         }
 
-        verdicts.sort_by_key(|verdict| verdict.payment.row);
+        // If a cancelled row took the transaction that has paid an equal, owed row, the list would pay that row again.
+        verdicts.sort_by_key(|verdict| (journal.record(verdict.record).is_cancelled(), verdict.payment.row));
         let mut nonces = BTreeSet::new();
-        for verdict in verdicts.iter_mut().rev() {
+        for verdict in &mut verdicts {
             verdict.choose(|equal| nonces.insert(equal.key.nonce));
         }
         // If the run was paid only in part, its other rows equal the transactions of an earlier month. Those either
-        // leave a gap in the nonces, or are older than the transaction of a row above them.
+        // leave a gap in the nonces, or are not in the order of the rows.
         let span = nonces.last().zip(nonces.first()).map_or(0, |(last, first)| last - first + 1);
         if span != nonces.len() as u64 || !follows_row_order(journal, &whole_run, &verdicts) {
             let message = "the rows must be decided one by one, because their equal transactions may come from different runs";
@@ -201,25 +202,29 @@ impl Verdict {
     }
 }
 
-/// Returns true if each transaction that a verdict has chosen is newer than those of all rows above it, including the
-/// rows of `run` that are already paid.
+/// Returns true if the transactions that the verdicts have chosen, and those of the paid rows of `run`, were sent in the
+/// order of their rows. A transaction that is newer than its row's record cannot be from an earlier run, and is exempt.
 fn follows_row_order(journal: &Journal, run: &[PaymentRef], verdicts: &[Verdict]) -> bool {
-    let chosen = verdicts
-        .iter()
-        .filter_map(|verdict| Some((verdict.payment.row, verdict.equal.first()?.key.nonce, true)));
-    let paid = run.iter().filter_map(|row| row.key()).filter(|key| journal.status(*key).is_made());
-    let paid = paid.filter_map(|key| Some((journal.payment(key).origin.as_ref()?.row, key.nonce, false)));
-    let mut rows: Vec<_> = chosen.chain(paid).collect();
-    rows.sort_unstable();
-
-    let mut newest = 0;
-    for (_, nonce, is_chosen) in rows {
-        if is_chosen && nonce < newest {
-            return false;
+    let mut by_nonce = BTreeMap::new();
+    for verdict in verdicts {
+        let Some(chosen) = verdict.equal.first() else { continue };
+        let row = journal.record(verdict.record);
+        let is_newer =
+            row.recorded_at_nonce.is_some_and(|recorded| recorded > 0 && chosen.key.nonce >= recorded);
+        if !is_newer {
+            by_nonce.insert(chosen.key.nonce, row);
         }
-        newest = newest.max(nonce);
     }
-    true
+    if by_nonce.is_empty() {
+        return true;
+    }
+    let paid = run.iter().filter_map(|row| row.key()).filter(|key| journal.status(*key).is_made());
+    by_nonce.extend(paid.map(|key| (key.nonce, journal.payment(key))));
+
+    // Comparing the calls lets equal rows swap their transactions.
+    let mut by_row: Vec<_> = by_nonce.values().collect();
+    by_row.sort_by_key(|row| row.origin.as_ref().and_then(|origin| origin.row));
+    by_row.iter().map(|row| &row.call).eq(by_nonce.values().map(|row| &row.call))
 }
 
 /// Finds the payment that the equal transaction `id` has made ambiguous, or else the payment with that id.
