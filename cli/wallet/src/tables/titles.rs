@@ -27,6 +27,8 @@ pub(super) const AMOUNT_DETAILS: &[&str] =
     &["amount paid", "paid amount", "amount in words", "amount currency", "amount unit"];
 /// The words that mark a column as the amount that is still owed.
 const DEBTS: &str = "due owed owing outstanding unpaid balance remaining payable net open left rest payout";
+/// The words that turn the title of a debt into that of a detail, as in `Payout date`.
+const DEBT_DETAILS: &str = "date days leave method address status currency";
 /// The words with which a status says that a row is no longer owed.
 const CLOSED: &str =
     "paid cancelled canceled void voided done sent settled complete completed closed rejected refunded";
@@ -109,11 +111,11 @@ pub(super) fn describes_debt(title: &str) -> bool {
     let has_debt_word = has_any_word(title, DEBTS);
     let has_debt_phrase =
         ["to pay", "to be paid", "to send", "to transfer"].iter().any(|phrase| title.contains(phrase));
-    let is_date =
-        has_any_word(title, "date") && !title.contains("to date") || ["due by", "due on"].contains(&title);
-    let is_note = has_any_word(title, NOTES) && !has_any_word(title, "see");
-    let is_detail = is_date || is_note || has_any_word(title, "days leave method address");
-    (has_debt_word || has_debt_phrase) && !is_label(title) && (is_amount_title(title) || !is_detail)
+    let is_date = title.contains("due date") || ["due by", "due on"].contains(&title);
+    // In a longer title, such a word often only qualifies the debt, as in `Outstanding 30 days`.
+    let is_detail =
+        words(title).count() == 2 && [DEBT_DETAILS, NOTES].iter().any(|list| has_any_word(title, list));
+    (has_debt_word || has_debt_phrase) && !is_date && !is_detail && !is_label(title)
 }
 
 /// Returns true if `title` leaves no doubt that its addresses are those of a token, a payer or a note. A single word such
