@@ -84,10 +84,7 @@ impl Payer<'_> {
         for verdict in &mut verdicts {
             verdict.choose(|equal| nonces.insert(equal.key.nonce));
         }
-        // If the run was paid only in part, its other rows equal the transactions of an earlier month. Those either
-        // leave a gap in the nonces, or are not in the order of the rows.
-        let span = nonces.last().zip(nonces.first()).map_or(0, |(last, first)| last - first + 1);
-        if span != nonces.len() as u64 || !follows_row_order(journal, &whole_run, &verdicts) {
+        if !is_one_execution(journal, &whole_run, &verdicts) {
             let message = "the rows must be decided one by one, because their equal transactions may come from different runs";
             return Err(Failure::failed(codes::MIXED_ROWS, message).into());
         }
@@ -202,29 +199,31 @@ impl Verdict {
     }
 }
 
-/// Returns true if the transactions that the verdicts have chosen, and those of the paid rows of `run`, were sent in the
-/// order of their rows. A transaction that is newer than its row's record cannot be from an earlier run, and is exempt.
-fn follows_row_order(journal: &Journal, run: &[PaymentRef], verdicts: &[Verdict]) -> bool {
-    let mut by_nonce = BTreeMap::new();
-    for verdict in verdicts {
-        let Some(chosen) = verdict.equal.first() else { continue };
-        let row = journal.record(verdict.record);
-        let is_newer =
-            row.recorded_at_nonce.is_some_and(|recorded| recorded > 0 && chosen.key.nonce >= recorded);
-        if !is_newer {
-            by_nonce.insert(chosen.key.nonce, row);
-        }
+/// Returns true if the transactions that the verdicts have chosen look like one execution of `run`.
+///
+/// If a run was paid only in part, its other rows equal the transactions of an earlier month. Together with the paid
+/// rows, those either leave a gap in the nonces, or are not in the order of the rows.
+fn is_one_execution(journal: &Journal, run: &[PaymentRef], verdicts: &[Verdict]) -> bool {
+    let mut by_nonce: BTreeMap<u64, &Payment> = verdicts
+        .iter()
+        .filter_map(|verdict| Some((verdict.equal.first()?.key.nonce, journal.record(verdict.record))))
+        .collect();
+    // Transactions that are newer than their rows' records cannot be from an earlier month.
+    let are_all_newer = by_nonce
+        .iter()
+        .all(|(nonce, row)| row.recorded_at_nonce.is_some_and(|recorded| recorded > 0 && *nonce >= recorded));
+    if !are_all_newer {
+        let paid = run.iter().filter_map(|row| row.key()).filter(|key| journal.status(*key).is_made());
+        by_nonce.extend(paid.map(|key| (key.nonce, journal.payment(key))));
     }
-    if by_nonce.is_empty() {
-        return true;
-    }
-    let paid = run.iter().filter_map(|row| row.key()).filter(|key| journal.status(*key).is_made());
-    by_nonce.extend(paid.map(|key| (key.nonce, journal.payment(key))));
+    let has_gap = by_nonce.keys().zip(by_nonce.keys().skip(1)).any(|(nonce, next)| next - nonce > 1);
 
     // Comparing the calls lets equal rows swap their transactions.
     let mut by_row: Vec<_> = by_nonce.values().collect();
     by_row.sort_by_key(|row| row.origin.as_ref().and_then(|origin| origin.row));
-    by_row.iter().map(|row| &row.call).eq(by_nonce.values().map(|row| &row.call))
+    let is_in_order = by_row.iter().map(|row| &row.call).eq(by_nonce.values().map(|row| &row.call));
+
+    !has_gap && (are_all_newer || is_in_order)
 }
 
 /// Finds the payment that the equal transaction `id` has made ambiguous, or else the payment with that id.
