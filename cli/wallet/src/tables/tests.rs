@@ -409,6 +409,7 @@ fn a_blank_column_of_money_is_a_rival_of_the_amounts() {
         "Still open,Amount",
         "To transfer,Amount",
         "Due (see note),Amount",
+        "Amount outstanding at due date,Amount",
         "Outstanding 30 days,Amount",
         "Amount due (with notes),Amount",
     ] {

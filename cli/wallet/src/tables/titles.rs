@@ -115,7 +115,9 @@ pub(super) fn describes_debt(title: &str) -> bool {
     // In a longer title, such a word often only qualifies the debt, as in `Outstanding 30 days`.
     let is_detail =
         words(title).count() == 2 && [DEBT_DETAILS, NOTES].iter().any(|list| has_any_word(title, list));
-    (has_debt_word || has_debt_phrase) && !is_date && !is_detail && !is_label(title)
+    (has_debt_word || has_debt_phrase)
+        && !is_label(title)
+        && (is_amount_title(title) || !(is_date || is_detail))
 }
 
 /// Returns true if `title` leaves no doubt that its addresses are those of a token, a payer or a note. A single word such
