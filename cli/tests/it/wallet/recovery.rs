@@ -152,6 +152,20 @@ fn a_payment_by_hand_does_not_let_the_other_rows_take_the_month_before() {
 }
 
 #[test]
+fn a_run_is_not_resolved_with_the_rows_of_an_earlier_month_that_was_paid_late() {
+    let fixture = WalletFixture::open(false);
+    salvage_plain_payments(&fixture, [0, 1, 2]);
+    let march = fixture.write_list_command("march", &[0, 1, 2]);
+    fixture.expect_error_code(&fixture.write_list_command("april", &[0, 1, 2]), "outcome_ambiguous");
+    fixture.expect_error_code(&march, "outcome_ambiguous");
+    fixture.json("wallet resolve --run march --not-paid");
+    fixture.json(&march);
+
+    fixture.json(&(fixture.send_command(0) + " --again"));
+    fixture.expect_error_code("wallet resolve --run april --paid", "mixed_rows");
+}
+
+#[test]
 fn the_first_rows_of_a_run_are_resolved_together_although_a_later_row_equals_one_of_them() {
     let fixture = WalletFixture::open(false);
     salvage_plain_payments(&fixture, [0, 1]);

@@ -204,11 +204,20 @@ impl Verdict {
 /// If a run was paid only in part, its other rows equal the transactions of an earlier month. Together with the paid
 /// rows, those either leave a gap in the nonces, or are not in the order of the rows.
 fn is_one_execution(journal: &Journal, run: &[PaymentRef], verdicts: &[Verdict]) -> bool {
+    // An earlier month may have been paid late, so newer transactions can come from different runs, too.
+    let signed_for = verdicts.iter().filter_map(|verdict| Some(journal.payment(verdict.equal.first()?.key)));
+    let runs: BTreeSet<_> = signed_for
+        .map(|payment| payment.origin.as_ref().filter(|_| payment.is_row()).map(|origin| &origin.run))
+        .collect();
+    if runs.len() > 1 {
+        return false;
+    }
+
     let mut by_nonce: BTreeMap<u64, &Payment> = verdicts
         .iter()
         .filter_map(|verdict| Some((verdict.equal.first()?.key.nonce, journal.record(verdict.record))))
         .collect();
-    // Transactions that are newer than their rows' records cannot be from an earlier month.
+    // Rows that were paid by hand after they were recorded may have been paid in any order.
     let are_all_newer = by_nonce
         .iter()
         .all(|(nonce, row)| row.recorded_at_nonce.is_some_and(|recorded| recorded > 0 && *nonce >= recorded));
